@@ -243,7 +243,7 @@ async function deploy(change) {
   await server.close();
   db.close();
   declaration = { ...declaration, ...change };
-  db = await connected(declaration.migrate === undefined ? 1 : 2);
+  db = await connected(declaration.migrations === undefined ? 1 : 2);
   server = await db.channels.serve();
 }
 
@@ -258,7 +258,7 @@ async function index() {
 }
 
 async function migrate() {
-  await deploy({ migrate: (old) => ({ ...old, isEdited: false }) });
+  await deploy({ migrations: { 2: (old) => ({ ...old, isEdited: false }) } });
   console.log(`A call waits ${whole(await timeOf(() => channel(LARGE).search()))} ms for the dry run.`);
   await waitsDuring("Migrating", upgrade);
 }

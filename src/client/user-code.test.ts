@@ -211,7 +211,12 @@ type Scene = Awaited<ReturnType<typeof sceneOf>>;
 type Case = readonly [place: string, operation: (scene: Scene, key: string) => Promise<unknown>];
 
 async function migrate({ sim }: Scene, key: string): Promise<unknown> {
-  const options = { shards: 1, guard: false, version: 2, migrate: (old: Note) => at("migrate", key, old) };
+  const options = {
+    shards: 1,
+    guard: false,
+    version: 2,
+    migrations: { 2: (old: Note) => at("migrate", key, old) },
+  };
   await (await sim.db.replicated.open(key, { onError: () => undefined })).call.write("old");
   const db = await sim.connect({ keyspaces: { replicated: replicated(Note, options) } });
   return db.replicated.open(key);

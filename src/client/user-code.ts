@@ -5,7 +5,7 @@
  * | the code | goes through |
  * |---|---|
  * | only hears of something: listeners, `onError` | `notify` |
- * | has to answer at once: views, `show`, `migrate` | `synchronous` |
+ * | has to answer at once: views, `show`, `migrations` | `synchronous` |
  * | may await: `authenticate`, `allow`, schemas | `inTime` |
  * | has thrown | `readable` |
  * | runs in a server or a gateway | `contained` (`objects/state/calls/floating.ts`) |

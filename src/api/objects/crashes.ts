@@ -10,7 +10,7 @@ export interface Suspect {
   readonly kind: "call" | "message" | "timer" | "socket" | "load";
   /** The timer starts background work. Not a `kind`, since earlier releases leave unknown kinds out. */
   readonly isWork?: true | undefined;
-  /** Empty for a load, which runs the constructor and `migrate`. */
+  /** Empty for a load, which runs the constructor and the migrations. */
   readonly method: string;
   /** How many servers in a row have ended while it ran, since it was first recorded. */
   readonly crashes: number;

@@ -28,7 +28,7 @@ export interface StoredTable {
   pass?: Pass | undefined;
   /** No row has an earlier version. Release 0.5.0 does not tell. */
   oldest?: number | undefined;
-  /** Rows before this version have yet to pass the table's `migrate`. */
+  /** Rows before this version have yet to pass the table's steps. */
   migratesTo?: number | undefined;
   failed?: FailedRows | undefined;
   /** The method that gets its changes. */
@@ -46,7 +46,7 @@ export interface Backlog {
   readonly rows: number;
   /** That table is no longer the object's. */
   isDropped?: true;
-  /** Old rows of a version before this one need the table's `migrate`, which shows what it has reshaped. */
+  /** Old rows of a version before this one need the table's steps, which show what they have reshaped. */
   migratesTo?: number | undefined;
   /** The key at which the work goes on. */
   from: string;
@@ -70,7 +70,7 @@ interface Pass {
   readonly end?: string | undefined;
   /** A migration begins with a dry run, which goes on at this key. Null once that has ended. */
   readonly dryRun?: string | null;
-  /** The ids of the indexes in which `migrate` has moved no row so far. */
+  /** The ids of the indexes in which the steps have moved no row so far. */
   readonly unchanged?: readonly number[];
 }
 
@@ -101,7 +101,7 @@ export function isUsable(table: StoredTable | undefined, field: string): boolean
   return pass?.dryRun === null && pass.unchanged!.includes(index.id);
 }
 
-/** The version up to which the rows are known to need no `migrate`. */
+/** The version up to which the rows are known to need no step. */
 export const migratedVersion = ({ version, oldest, migratesTo, cursor, pass }: StoredTable): number =>
   oldest !== undefined && migratesTo === undefined && cursor === pass?.cursor ? version : (oldest ?? 1);
 

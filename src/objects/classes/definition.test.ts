@@ -125,7 +125,7 @@ test.each<[string, unknown, unknown?]>([
   ],
   ['version is a whole number from 1, not "2"', Auction, { version: "2" }],
   ["maxStateBytes is a whole number", Auction, { maxStateBytes: 0 }],
-  ["needs the option version", Auction, { migrate: () => undefined }],
+  ["migrate was removed. Turn it into migrations", Auction, { version: 2, migrate: () => undefined }],
   ['no method "bidd"', Auction, { schemas: { bidd: z.tuple([]) } }],
   ["schemas.bid is not a Standard Schema", Auction, { schemas: { bid: [z.string()] } }],
   ['methods lists "bidd"', Auction, { methods: ["bidd"] }],
@@ -164,8 +164,8 @@ test("the types of calls and of the state are derived from the class", () => {
       { schemas: { bid: z.tuple([z.string(), z.number()]) } },
       // @ts-expect-error The schema must yield the parameters of the method.
       { schemas: { bid: z.tuple([z.number(), z.number()]) } },
-      // @ts-expect-error A migration returns fields of the class.
-      { version: 2, migrate: () => ({ winner: 1 }) },
+      // @ts-expect-error The option is refused.
+      { version: 2, migrate: () => undefined },
     ];
   };
   expect(misuse).toBeTypeOf("function");

@@ -13,7 +13,7 @@ import { Comparison } from "../state/determinism/comparison.ts";
 import { isDevelopment } from "../state/determinism/guard.ts";
 import { refusal } from "../state/errors.ts";
 import { NATIVE_WRITE } from "../state/parts/usage.ts";
-import { checkSteps, type Migration, migrationOf } from "../state/steps.ts";
+import { checkSteps, type Migrations, migrationsOf } from "../state/steps.ts";
 import {
   checkCallable,
   checkClass,
@@ -92,9 +92,8 @@ export interface ClassOptions<T> {
     // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
     readonly [version: number]: ((old: any, from: number) => StepResult | void) | null;
   };
-  /** Prefer `migrations`. This one function runs whenever `version` rises, so it must handle every version `from`. */
-  // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
-  readonly migrate?: (old: any, from: number) => Partial<T> | void;
+  /** Refused. Write a step for each version in `migrations`. */
+  readonly migrate?: never;
   /** For some methods, a Standard Schema of the array of their arguments. A method gets its output. */
   readonly schemas?: Schemas<T>;
   /** A call that would make the encoded state larger is refused. Default 16 MiB. */
@@ -164,7 +163,7 @@ export class Definition<T extends object = object> {
   readonly name: string;
   readonly version: number;
   readonly release: Release;
-  readonly migrate: Migration | undefined;
+  readonly migrations: Migrations | undefined;
   readonly maxStateBytes: number;
   readonly maxArgumentBytes: number;
   readonly maxResultBytes: number;
@@ -210,7 +209,7 @@ export class Definition<T extends object = object> {
     this.maxStateBytes = wholeNumber(options, "maxStateBytes", DEFAULT_MAX_STATE_BYTES);
     this.maxArgumentBytes = wholeNumber(options, "maxArgumentBytes", DEFAULT_MAX_ARGUMENT_BYTES);
     this.maxResultBytes = wholeNumber(options, "maxResultBytes", DEFAULT_MAX_RESULT_BYTES);
-    const { migrate, guard = isDevelopment(), schemas = {}, release, batchWrites = false } = options;
+    const { guard = isDevelopment(), schemas = {}, release, batchWrites = false } = options;
     if (release !== undefined && (typeof release !== "string" || release.length > MAX_RELEASE_LENGTH))
       throw badRequest(`release is a string of at most ${MAX_RELEASE_LENGTH} characters.`);
     if (typeof guard !== "boolean") throw badRequest("guard is true or false.");
@@ -218,10 +217,8 @@ export class Definition<T extends object = object> {
     if (batchWrites && replicated)
       throw badRequest("batchWrites is for served classes, which have writes(db).");
     this.batchesWrites = batchWrites;
-    this.migrate = migrationOf(options);
-    if (migrate !== undefined && options.version === undefined)
-      throw badRequest("migrate runs when the version rises, so it needs the option version.");
-    checkSteps(this.name, this.migrate, this.version);
+    this.migrations = migrationsOf(options);
+    checkSteps(this.name, this.migrations, this.version);
     this.guard = replicated && guard;
     this.allowsAudits = options.guard !== false;
     this.#functions = new Map([...methodsOf(Class)].filter(([name]) => !replicated || !name.startsWith("_")));

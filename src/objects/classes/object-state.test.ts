@@ -488,20 +488,26 @@ describe("versions", () => {
     ObjectState.restore(new Definition(Next, options, { replicated: true }), "box", box().snapshot());
 
   test("a migration gets plain data, and missing fields get their initial values", () => {
-    const old = next({ version: 3, migrate: (old, from) => ({ total: old.list.push(1) + 10 * from }) });
+    const old = next({
+      version: 3,
+      migrations: { 2: (old, from) => ({ total: old.list.push(1) + 10 * from }), 3: null },
+    });
     expect({ ...old.migrated().view }).toEqual({ total: 12, note: "new" });
     expect([old.version, old.migrated().version]).toEqual([1, 3]);
     expect(old.snapshot()).toBe(box().snapshot());
-    expect(next({ version: 2, migrate: (old) => void (old.total = 1) }).migrated().view.total).toBe(1);
+    expect(next({ version: 2, migrations: { 2: (old) => void (old.total = 1) } }).migrated().view.total).toBe(
+      1,
+    );
   });
 
   test("older code and a bad migration are refused", () => {
     expectOutput(/"box" goes from version 1 to 2 with nothing to migrate count, list/);
     const newer = next({ version: 2 }).migrated().snapshot();
     expect(() => ObjectState.restore(define(), "box", newer)).toThrow("has version 2 of its class");
-    const migrating = (migrate: () => Anything) => () => next({ version: 2, migrate }).migrated();
+    const migrating = (step: () => Anything) => () =>
+      next({ version: 2, migrations: { 2: step } }).migrated();
     expect(migrating(async () => ({}))).toThrow("cannot await");
-    expect(migrating(() => 1)).toThrow("must return an object");
+    expect(migrating(() => 1)).toThrow("instead of an object with all fields");
     expect(migrating(() => ({ total: Date.now() }))).toThrow("differs from copy to copy");
     expect(migrating(() => ({ total: context().now }))).toThrow("only context().name");
   });

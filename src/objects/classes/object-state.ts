@@ -159,7 +159,7 @@ export class ObjectState<T extends object = object> {
     this.addFields();
     if (this.version === definition.version) return this;
     const subject = `The object ${JSON.stringify(this.#name)}`;
-    const steps = stepsFor(subject, definition.migrate, this.version, definition.version);
+    const steps = stepsFor(subject, definition.migrations, this.version, definition.version);
     const { graph, initial } = yield* migrate(definition, this.#name, this.#graph, steps, tables);
     if (steps.length === 0) reportLeftFields(definition, subject, this.version, this.#graph, initial);
     return new ObjectState(definition, this.#name, graph, definition.version);

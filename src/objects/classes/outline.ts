@@ -3,7 +3,7 @@ import type { ClassOutline, TableOutline } from "../../api/objects/published.ts"
 import { addToShape, type Shape } from "../../api/objects/shape.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Initial } from "../state/construct.ts";
-import { earliestVersion, type Migration } from "../state/steps.ts";
+import { earliestVersion, type Migrations } from "../state/steps.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import type { ValueClasses } from "../state/values/value-classes.ts";
 import { encodeResult } from "./encoding.ts";
@@ -18,12 +18,12 @@ function functionsOf(Class: { readonly prototype?: object }): string[] {
   return [...Object.getOwnPropertyNames(Class.prototype), ...functionsOf(Reflect.getPrototypeOf(Class)!)];
 }
 
-export function outlineOfMigration(
-  migration: Migration | undefined,
+export function outlineOfMigrations(
+  migrations: Migrations | undefined,
   version: number,
 ): Pick<TableOutline, "migrates" | "earliest"> {
-  const earliest = earliestVersion(migration, version);
-  return { migrates: migration !== undefined, ...(earliest > 1 && { earliest }) };
+  const earliest = earliestVersion(migrations, version);
+  return { migrates: migrations !== undefined, ...(earliest > 1 && { earliest }) };
 }
 
 /** Has names and kinds but no values, which may be secret or random. */
@@ -44,11 +44,11 @@ export function membersOfClass(
   const inner = [...fields.keys(), ...unset].map((name) => [`.${name}`, shapeOf(fields.get(name))] as const);
   return {
     fields: { kinds: ["object"], inner: Object.fromEntries(inner) },
-    tables: Array.from(tables, ([name, { by, onChange, migrate }]) => ({
+    tables: Array.from(tables, ([name, { by, onChange, migrations }]) => ({
       name,
       by,
       onChange,
-      ...outlineOfMigration(migrate, version),
+      ...outlineOfMigrations(migrations, version),
     })),
     functions: [...new Set(functionsOf(Class))],
   };

@@ -4,7 +4,7 @@ import { KvorumError } from "../../core/errors.ts";
 import { currentScope } from "../state/calls/scope.ts";
 import { refusal } from "../state/errors.ts";
 import type { Graph } from "../state/graph.ts";
-import { checkSteps, type Migration, migrationOf } from "../state/steps.ts";
+import { checkSteps, type Migrations, migrationsOf } from "../state/steps.ts";
 import { isTable, TABLE } from "../state/values/table-field.ts";
 import type { TablePage } from "./page.ts";
 
@@ -82,9 +82,8 @@ export interface TableOptions<Row> {
    */
   // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
   readonly migrations?: { readonly [version: number]: ((old: any, from: number) => unknown) | null };
-  /** Prefer `migrations`. This one function runs whenever `version` rises, so it must handle every version `from`. */
-  // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
-  readonly migrate?: (old: any, from: number) => Row | void;
+  /** Refused. Write a step for each version in `migrations`. */
+  readonly migrate?: never;
   /**
    * The trigger: a method `(key, row, old)` that runs for each changed row, in the same commit. It cannot await.
    * `row` is undefined for a deleted row, and `old` for a new one. The `_` in its name keeps callers from it.
@@ -100,7 +99,7 @@ export interface TableOptions<Row> {
 
 export interface TableDeclaration {
   readonly by: readonly string[];
-  readonly migrate: Migration | undefined;
+  readonly migrations: Migrations | undefined;
   readonly onChange: string | undefined;
   readonly copy?: boolean | undefined;
 }
@@ -194,21 +193,21 @@ export function table<Row>(options: TableOptions<Row> = {}): Table<Row> {
     throw badRequest("The copy of a table is true or false.");
   if (!Array.isArray(by) || !by.every((field) => typeof field === "string"))
     throw badRequest(`by lists the fields to index, as in table({ by: ["author"] }).`);
-  const migrate = migrationOf(options);
+  const migrations = migrationsOf(options);
   if (onChange !== undefined && (typeof onChange !== "string" || !onChange.startsWith("_")))
     throw badRequest(
       `onChange names a method that begins with _, so that no caller can call it: "_onMessage".`,
     );
-  return new TableField({ by: [...new Set(by)], migrate, onChange, copy }) as unknown as Table<Row>;
+  return new TableField({ by: [...new Set(by)], migrations, onChange, copy }) as unknown as Table<Row>;
 }
 
 /** Throws `bad-request` unless the steps of each table fit the version and the steps of its class. */
 export function checkTableSteps(
   tables: ReadonlyMap<string, TableDeclaration>,
-  ofClass: { readonly version: number; readonly migrate: Migration | undefined },
+  ofClass: { readonly version: number; readonly migrations: Migrations | undefined },
 ): void {
-  for (const [name, { migrate }] of tables)
-    checkSteps(`The table ${name}`, migrate, ofClass.version, ofClass.migrate);
+  for (const [name, { migrations }] of tables)
+    checkSteps(`The table ${name}`, migrations, ofClass.version, ofClass.migrations);
 }
 
 /** The tables of a state, by the names of their fields. */

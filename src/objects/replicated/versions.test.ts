@@ -12,7 +12,8 @@ class Text {
 }
 
 const V1 = replicated(Tape);
-const TO_V2 = { version: 2, migrate: (old: Tape) => ({ text: old.items.join("") }) };
+const toText = (old: Tape): Partial<Text> => ({ text: old.items.join("") });
+const TO_V2 = { version: 2, migrations: { 2: toText } };
 const V2 = replicated(Text, TO_V2);
 
 test("busy copies of an old version all stop at the entry where the new version takes effect", () =>
@@ -60,9 +61,11 @@ test("upgrade migrates every object, and reports those that it cannot", () =>
     old.process.kill();
     const migrate = (tape: Tape): Partial<Text> => {
       if (tape.items[0] === "bad") throw new Error("not this one");
-      return TO_V2.migrate(tape);
+      return toText(tape);
     };
-    const { db } = await scene.open({ keyspaces: { tapes: replicated(Text, { version: 2, migrate }) } });
+    const { db } = await scene.open({
+      keyspaces: { tapes: replicated(Text, { version: 2, migrations: { 2: migrate } }) },
+    });
     const failed = [{ name: "bad", error: { message: "not this one" } }];
     expect(await db.tapes.upgrade()).toMatchObject({ upgraded: 1, failed });
     expect(await db.tapes.upgrade()).toMatchObject({ upgraded: 0, failed });
@@ -77,7 +80,9 @@ test("a migration that throws leaves the old version in effect", () =>
     const migrate = (): never => {
       throw new Error("not yet");
     };
-    await expect(scene.process(replicated(Text, { version: 2, migrate }))).rejects.toThrow("not yet");
+    await expect(scene.process(replicated(Text, { version: 2, migrations: { 2: migrate } }))).rejects.toThrow(
+      "not yet",
+    );
     expect([await old.copy.call.add("b"), old.errors]).toEqual([2, []]);
   }));
 

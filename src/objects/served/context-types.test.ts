@@ -34,7 +34,7 @@ const keyspaces = {
     readOnly: ["summary"],
     transient: ["cache"],
     version: 2,
-    migrate: (old) => ({ cache: Number(old.count) }),
+    migrations: { 2: (old) => ({ cache: Number(old.count) }) },
   }),
   buyers: served(Buyer, { methods: ["list"] }),
   sold: counter(),

@@ -66,7 +66,7 @@ test("upgrade migrates objects on a newer server, and reports those that stay be
       return { balance: balance * 100 };
     };
     const { accounts } = await connect({
-      keyspaces: { accounts: served(Account, { shards: 2, version: 2, migrate }) },
+      keyspaces: { accounts: served(Account, { shards: 2, version: 2, migrations: { 2: migrate } }) },
     });
     const early = await accounts.upgrade();
     expect(early).toMatchObject({ upgraded: 0, current: 0 });
@@ -89,7 +89,7 @@ test("delete removes an object whose migration throws, with its timers", () =>
       throw new Error(`${balance} is unlucky`);
     };
     const { accounts } = await connect({
-      keyspaces: { accounts: served(Account, { shards: 2, version: 2, migrate }) },
+      keyspaces: { accounts: served(Account, { shards: 2, version: 2, migrations: { 2: migrate } }) },
     });
     const first = await accounts.serve({ onError: () => undefined });
     await expect(accounts.get("ada").call.add(1)).rejects.toThrow("13 is unlucky");

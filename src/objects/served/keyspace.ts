@@ -3,7 +3,7 @@
  *
  * The key of an object that was erased, or that no call has changed, expires 20 minutes after its last call.
  * `delete` runs at the owner, in turn with the object's calls. Without an idempotency key, it also removes an
- * object whose `migrate` throws.
+ * object whose migration throws.
  */
 import { type Answer, bytesOfText, NO_BYTES } from "../../api/objects/messages.ts";
 import { keyOfUser } from "../../api/objects/served.ts";

@@ -484,7 +484,7 @@ describe("owners", () => {
       await call.add(2);
       const migrate = (state: Account): void => void (state.balance *= 100);
       const newer = spawn("newer", (own) => own.accounts.serve(), {
-        keyspaces: { accounts: served(Account, { version: 2, migrate }) },
+        keyspaces: { accounts: served(Account, { version: 2, migrations: { 2: migrate } }) },
       });
       const servers = db.directory("accounts:servers");
       await servers.move("ada", (await newer.ready()).name);

@@ -67,7 +67,7 @@ export function* migrate(
     dropped = without([...dropped, ...[...before].filter(mayBeRows)], fields);
   }
   for (const [field, value] of leftOut) if (isDeclared(field)) fields.set(field, value);
-  if (first?.isChecked) checkDefined(stored, fields, initial);
+  if (first !== undefined) checkDefined(stored, fields, initial);
   tables.clear();
   for (const [field, value] of fields)
     if (isForTable([field, value])) {

@@ -1,4 +1,4 @@
-/** The options `migrations` and `migrate` of a class or a table, and the steps that stored data has to pass. */
+/** The option `migrations` of a class or a table, and the steps that stored data has to pass. */
 import { isPlain } from "../../client/schema/canonical-json.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { refusal } from "./errors.ts";
@@ -6,15 +6,13 @@ import { checkedResult } from "./step-result.ts";
 
 type Convert = (old: unknown, from: number) => unknown;
 
-/** `migrate`, which takes any earlier version, or the steps of `migrations` by the version that each leads to. */
-export type Migration = Convert | ReadonlyMap<number, Convert | null>;
+/** The steps, by the version that each leads to. */
+export type Migrations = ReadonlyMap<number, Convert | null>;
 
 export interface Step {
   /** For messages. */
   readonly name: string;
   readonly run: (old: unknown) => unknown;
-  /** Absent for `migrate`, whose results are stored as they are. */
-  readonly isChecked?: true;
 }
 
 /** Stored data needs a migration that the program no longer has. */
@@ -28,16 +26,15 @@ export class MissingStepError extends KvorumError {
 const badRequest = (problem: string): KvorumError => refusal(new KvorumError("bad-request", problem));
 
 /** Throws `bad-request` for malformed options. */
-export function migrationOf(options: { migrate?: unknown; migrations?: unknown }): Migration | undefined {
+export function migrationsOf(options: { migrate?: unknown; migrations?: unknown }): Migrations | undefined {
   const { migrate, migrations } = options;
-  if (migrate !== undefined && typeof migrate !== "function")
-    throw badRequest("migrate is a function of the old state and its version. For steps, use migrations.");
-  if (migrations === undefined) return migrate as Convert | undefined;
-  // Nothing would say which version `migrate` leads to, once the first step is deleted.
+  // Ignored like an unknown option, it would give stored data the new version without migrating it.
   if (migrate !== undefined)
     throw badRequest(
-      "migrations replaces migrate. Turn migrate into a step for each version that it handles.",
+      "The option migrate was removed. Turn it into migrations, with a step for each version from 2 on: " +
+        "{ 2: (old) => …, 3: null }. Leave version as it is.",
     );
+  if (migrations === undefined) return undefined;
   if (typeof migrations !== "object" || migrations === null || !isPlain(migrations))
     throw badRequest("migrations is an object with a step for each version: { 2: (old) => …, 3: null }.");
   const steps = new Map<number, Convert | null>();
@@ -54,10 +51,10 @@ export function migrationOf(options: { migrate?: unknown; migrations?: unknown }
 }
 
 /** The earliest version that can be brought to `version`. */
-export function earliestVersion(migration: Migration | undefined, version: number): number {
-  if (typeof migration !== "object") return 1;
+export function earliestVersion(migrations: Migrations | undefined, version: number): number {
+  if (migrations === undefined) return 1;
   let earliest = version;
-  while (migration.has(earliest)) earliest--;
+  while (migrations.has(earliest)) earliest--;
   return earliest;
 }
 
@@ -67,13 +64,13 @@ export function earliestVersion(migration: Migration | undefined, version: numbe
  */
 export function checkSteps(
   owner: string,
-  migration: Migration | undefined,
+  migrations: Migrations | undefined,
   version: number,
-  ofClass?: Migration,
+  ofClass?: Migrations,
 ): void {
-  if (typeof migration !== "object") return;
-  const listed = [...migration.keys(), ...(typeof ofClass === "object" ? ofClass.keys() : [])];
-  const [earliest, last] = [earliestVersion(migration, version), Math.max(...listed)];
+  if (migrations === undefined) return;
+  const listed = [...migrations.keys(), ...(ofClass?.keys() ?? [])];
+  const [earliest, last] = [earliestVersion(migrations, version), Math.max(...listed)];
   if (last > version)
     throw badRequest(
       `${owner} has step ${last} in its migrations, but version is ${version}. Give the class version: ${last}.`,
@@ -88,11 +85,11 @@ const remedyFor = (step: number): string =>
 /** Throws `MissingStepError` unless the `subject`, which has version `from`, can be brought to `version`. */
 export function requireSteps(
   subject: string,
-  migration: Migration | undefined,
+  migrations: Migrations | undefined,
   from: number,
   version: number,
 ): void {
-  const earliest = earliestVersion(migration, version);
+  const earliest = earliestVersion(migrations, version);
   if (from >= earliest) return;
   const lack =
     earliest === from + 1
@@ -106,22 +103,19 @@ export function requireSteps(
 /** What leads from an earlier version to `version`, in order. Throws as `requireSteps` does. */
 export function stepsFor(
   subject: string,
-  migration: Migration | undefined,
+  migrations: Migrations | undefined,
   from: number,
   version: number,
 ): Step[] {
-  if (migration === undefined) return [];
-  if (typeof migration === "function") return [{ name: "migrate", run: (old) => migration(old, from) }];
-  requireSteps(subject, migration, from, version);
+  if (migrations === undefined) return [];
+  requireSteps(subject, migrations, from, version);
   const steps: Step[] = [];
   for (let to = from + 1; to <= version; to++) {
-    const convert = migration.get(to);
+    const convert = migrations.get(to);
     const name = `Step ${to} of migrations`;
-    // With `from`, a former `migrate` works as a step.
     if (convert)
       steps.push({
         name,
-        isChecked: true,
         run: (old) => checkedResult(name, (data) => convert(data, to - 1), old),
       });
   }
@@ -129,12 +123,12 @@ export function stepsFor(
 }
 
 /** Whether data of the version `from` may have another shape in `version`. A deleted step may have changed it too. */
-export function mayReshape(migration: Migration | undefined, from: number, version: number): boolean {
-  if (typeof migration !== "object") return migration !== undefined && from < version;
-  while (version > from && migration.get(version) === null) version--;
+export function mayReshape(migrations: Migrations | undefined, from: number, version: number): boolean {
+  if (migrations === undefined) return false;
+  while (version > from && migrations.get(version) === null) version--;
   return version > from;
 }
 
-/** Changes when the code of the migration does. */
-export const codeOfMigration = (migration: Migration | undefined): string =>
-  String(typeof migration === "object" ? [...migration] : migration);
+/** Changes when the code of a step does. */
+export const codeOfMigrations = (migrations: Migrations | undefined): string =>
+  String(migrations && [...migrations]);

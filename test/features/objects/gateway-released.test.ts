@@ -1,20 +1,14 @@
 /** Pages and gateways of the last release beside today's, on real sockets. */
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { z } from "zod";
-import * as client from "../../../src/entries/client.ts";
-import * as gateways from "../../../src/entries/gateway.ts";
-import { createNode } from "../../../src/entries/index.ts";
-import * as pages from "../../../src/entries/page.ts";
-import { distOf, hasRelease, LAST_RELEASE, RELEASE_IN_HISTORY } from "../../cluster/released.testkit.ts";
+import type { PageOptions } from "../../../src/entries/page.ts";
+import { hasRelease, RELEASE_IN_HISTORY } from "../../cluster/released.testkit.ts";
 import { missing } from "../../requirements.ts";
+import { type Build, released, startNode, TODAY } from "./builds.testkit.ts";
 
 class Price {
   cents = 150;
@@ -35,32 +29,14 @@ class Room {
   }
 }
 
-const dataDir = await mkdtemp(join(tmpdir(), "kvorum-released-pages-"));
-const node = await createNode({ dataDir, peerPort: 0, respPort: 0, defaultShards: 1 });
-await node.ready();
-afterAll(async () => {
-  await node.close();
-  await rm(dataDir, { recursive: true });
-});
-
-const TODAY = { ...client, ...gateways, ...pages };
-type Build = typeof TODAY;
-
-/** The tests use only what has kept its types since. */
-async function released(): Promise<Build> {
-  const entries = ["client", "gateway", "page"].map(
-    (entry) => import(pathToFileURL(join(distOf(LAST_RELEASE), `import/${entry}.js`)).href),
-  );
-  return Object.assign({}, ...(await Promise.all(entries))) as Build;
-}
-
+const cluster = await startNode();
 const BUILDS = { "today's": () => Promise.resolve(TODAY), "the released": released };
 let names = 0;
 
 /** A gateway that also serves the objects. */
 async function start({ connect, served, gateway }: Build) {
   const rooms = served(Room, { shards: 1, schemas: { say: z.tuple([z.string()]) } });
-  const db = await connect(`kvorum://${node.addresses.resp}`, { keyspaces: { rooms }, ensure: true });
+  const db = await connect(cluster, { keyspaces: { rooms }, ensure: true });
   await db.rooms.serve();
   const app = gateway(db, {
     authenticate: ({ token }) => ({ id: token }),
@@ -85,7 +61,7 @@ async function start({ connect, served, gateway }: Build) {
   return { app, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/kvorum` };
 }
 
-function open({ connectPage }: Build, url: string, options: pages.PageOptions) {
+function open({ connectPage }: Build, url: string, options: PageOptions) {
   vi.stubGlobal("WebSocket", WebSocket);
   const page = connectPage<Awaited<ReturnType<typeof start>>["app"]>(url, { token: "ada", ...options });
   page.subscribe(() => undefined);
@@ -99,7 +75,7 @@ describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))("beside the last rel
     ["today's", "the released"],
     ["today's", "today's"],
   ] as const)("%s page at %s gateway", (ofPage, ofGateway) => {
-    async function pageWith(options: pages.PageOptions) {
+    async function pageWith(options: PageOptions) {
       const { url } = await start(await BUILDS[ofGateway]());
       return open(await BUILDS[ofPage](), url, options);
     }

@@ -229,13 +229,15 @@ test("HTTP and the command line name the work that crashed an object's servers",
 });
 
 test("the command line names the rows that cannot be migrated, and says when migrations can go", async () => {
-  class Shop {
-    orders = table<{ item?: string }>({ migrate: ({ item }) => ({ item: item.trim() }) });
-    put(key: string, order: { item?: string }): void {
-      this.orders.set(key, order);
-    }
-  }
   const deploy = async (version: number) => {
+    class Shop {
+      orders = table<{ item?: string }>({
+        migrations: version > 1 ? { 2: ({ item }) => ({ item: item.trim() }) } : {},
+      });
+      put(key: string, order: { item?: string }): void {
+        this.orders.set(key, order);
+      }
+    }
     const keyspaces = { shops: served(Shop, { shards: 1, version }) };
     const db = await connect(cluster.url, { keyspaces, ensure: true, user: "root", password: PASSWORD });
     onTestFinished(() => db.close());

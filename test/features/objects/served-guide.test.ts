@@ -177,7 +177,7 @@ test("jobs, writes, timers and versions, on an embedded node", async () => {
   await db.accounts.get("ada").call.deposit(3);
   const accounts = served(Account, {
     version: 2,
-    migrate: (old: { balance: number }) => ({ cents: old.balance * 100 }),
+    migrations: { 2: (old: { balance: number }) => ({ cents: old.balance * 100 }) },
   });
   const newer = await environment.connect({ keyspaces: { accounts } });
   await newer.accounts.serve();

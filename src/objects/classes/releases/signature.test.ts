@@ -428,7 +428,7 @@ describe("a gateway with a newer class", () => {
   test("has a server of its version migrate the object, once", () =>
     play(async (scene) => {
       const migrate = vi.fn(({ lines }: Common) => ({ lines: ["migrated", ...lines] }));
-      const rooms = served(ServedAfter, { shards: 1, version: 2, migrate });
+      const rooms = served(ServedAfter, { shards: 1, version: 2, migrations: { 2: migrate } });
       await scene.serve(OLD);
       const shows = await watch(scene, rooms, ({ lines }) => String(lines.length));
       await scene.room.post("hi").then(() => shows("2"));

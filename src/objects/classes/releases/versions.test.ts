@@ -49,7 +49,6 @@ test.each<[string, string | undefined, TableOptions<Order>, string]>([
   ["no rows change", "1", {}, "live"],
   ["no rows change, without a release", undefined, {}, "live"],
   ["a step reshapes rows", "1", { migrations: { 2: toCents } }, "offline"],
-  ["migrate reshapes rows", "1", { migrate: toCents }, "offline"],
 ])(
   "named views stay live at a higher version, except those of reshaped rows: %s",
   (_, release, rows, status) =>

@@ -7,7 +7,7 @@ import { hash64 } from "../../../core/encoding/hash64.ts";
 import { isLeave } from "../../classes/visit-calls.ts";
 import { scopes } from "../../state/calls/scope.ts";
 import { refusal } from "../../state/errors.ts";
-import { codeOfMigration } from "../../state/steps.ts";
+import { codeOfMigrations } from "../../state/steps.ts";
 import { codeOfClass } from "../../state/values/inspect.ts";
 import { bodyOf } from "../messaging/wire.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
@@ -285,10 +285,10 @@ export class CrashGuard {
 
   #watched(suspects?: Suspects): Watch {
     const { host, name } = this.#object;
-    const { Class, migrate } = host.definition;
+    const { Class, migrations } = host.definition;
     return (this.#watch ??= {
       record: new CrashRecord(host, name, suspects ?? new Map()),
-      code: hashText(codeOfClass(Class) + codeOfMigration(migrate)),
+      code: hashText(codeOfClass(Class) + codeOfMigrations(migrations)),
       own: new Set(),
       tasks: new Map(),
     });

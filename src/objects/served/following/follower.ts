@@ -174,12 +174,12 @@ export class ServedFollower implements ObjectFollower {
     const restored = async (text: string): Promise<ObjectState> => {
       const state = await ObjectState.restoreInSlices(definition, name, text, [], pause);
       this.#ownersVersion = state.version;
-      return definition.migrate === undefined ? state.asCurrentVersion() : state;
+      return definition.migrations === undefined ? state.asCurrentVersion() : state;
     };
     const hasChanged = snapshot !== "" || patches.length > 0;
     if (hasChanged) {
       const copy = this.#patch(snapshot === "" ? this.#copy! : await restored(snapshot), patches);
-      // `migrate` is any function of the whole state, so it runs again until a newer server owns the object.
+      // A step is any function of the whole state, so it runs again until a newer server owns the object.
       this.state = (
         copy.isCurrent || !definition.canConstruct ? copy : await copy.migratedInSlices(pause)
       ).view;

@@ -174,7 +174,12 @@ async function stage(story: ClientStory) {
   const clients: { close(): void }[] = [];
   async function open(heap?: Heap, version = 1, transient: string[] = []) {
     const declared = () =>
-      served(User, { readOnly: ["get"], version, transient, migrate: (old) => old as User });
+      served(User, {
+        readOnly: ["get"],
+        version,
+        transient,
+        migrations: version > 1 ? { 2: (old) => old as User } : {},
+      });
     const client = await story.open({ keyspaces: { users: declared(), teams: declared() } }, undefined, heap);
     clients.push(client.db);
     return client;

@@ -8,7 +8,7 @@ import * as hashCalls from "../../../api/types/hash/calls.ts";
 import { InvalidValueError } from "../../../client/errors.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import { outlineOfMigration, outlineText } from "../../classes/outline.ts";
+import { outlineOfMigrations, outlineText } from "../../classes/outline.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import { mayBeForgotten } from "../../classes/releases/pruning.ts";
 import {
@@ -140,11 +140,11 @@ export class Deploys {
         );
       }),
     );
-    const { version, maxStateBytes, tables, members, migrate } = backend.definition;
+    const { version, maxStateBytes, tables, members, migrations } = backend.definition;
     const outline =
       OUTLINE +
       outlineText(
-        { version, maxStateBytes, tables, ...outlineOfMigration(migrate, version), members },
+        { version, maxStateBytes, tables, ...outlineOfMigrations(migrations, version), members },
         [...backend.definition.signatures.keys()],
         backend.directory.maxValueBytes - OUTLINE.length,
       );

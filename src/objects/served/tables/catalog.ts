@@ -143,13 +143,18 @@ export function encodeRow(
 /** Migrates a row of an earlier version. */
 export function decodeRow(
   { definition }: Backend,
-  { migrate }: Pick<TableDeclaration, "migrate">,
+  { migrations }: Pick<TableDeclaration, "migrations">,
   text: string,
 ): unknown {
   const classes = rowClasses(definition.classes);
   let row = decodeValue(valueInRow(text), classes);
-  if (migrate === undefined || versionOfRow(text) >= definition.version) return row;
-  for (const [at, { run }] of stepsFor("A row", migrate, versionOfRow(text), definition.version).entries()) {
+  if (migrations === undefined || versionOfRow(text) >= definition.version) return row;
+  for (const [at, { run }] of stepsFor(
+    "A row",
+    migrations,
+    versionOfRow(text),
+    definition.version,
+  ).entries()) {
     // A step must not change a default that an earlier one gives to all rows.
     if (at > 0) row = decodeValue(encodeValue(row, classes), classes);
     const returned = synchronous(run(row), () =>

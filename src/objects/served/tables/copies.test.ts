@@ -1,7 +1,7 @@
 /** The two rules for what `add` and `set` store, and the warning where they differ (TB7). */
 import { beforeEach, expect, test, vi } from "vitest";
 import { table } from "../../../entries/client.ts";
-import { blogWith, play, type Post, type Script, textsOf } from "./scene.testkit.ts";
+import { play, type Post, type Script, textsOf } from "./scene.testkit.ts";
 
 let warnings: string[];
 beforeEach(() => {

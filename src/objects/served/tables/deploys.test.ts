@@ -11,7 +11,7 @@ describe("a deploy", () => {
     play(async ({ write, read, deploy }) => {
       await write(fill(2));
       await deploy(
-        blogWith(() => table<Post>({ migrate: (old: Post) => ({ ...old, score: 1 }) })),
+        blogWith(() => table<Post>({ migrations: { 2: (old: Post) => ({ ...old, score: 1 }) } })),
         { version: 2 },
       );
       const { page } = Revisions.prototype;
@@ -81,7 +81,7 @@ describe("a deploy", () => {
   );
 
   test(
-    "moves an array into a table in a full keyspace, and through the table's own migrate",
+    "moves an array into a table in a full keyspace, and through the table's own steps",
     play(
       async ({ write, read, deploy, until }) => {
         const push = () =>
@@ -94,7 +94,7 @@ describe("a deploy", () => {
         );
         const migrate = (old: Post, from: number): Post => ({ ...old, author: `from ${from}` });
         await deploy(
-          blogWith(() => table<Post>({ by: ["author"], migrate })),
+          blogWith(() => table<Post>({ by: ["author"], migrations: { 2: migrate, 3: null } })),
           { version: 3, limits: { maxBytes: 2 ** 20 } },
         );
         expect(await read(async (posts) => (await posts.by("author", "from 1").first(1)).length)).toBe(1);
@@ -123,7 +123,7 @@ describe("a deploy", () => {
       await write((posts) => posts.set("bad", {}));
       const migrate = (old: Post): void => void (old.author = old.author!.toUpperCase());
       await deploy(
-        blogWith(() => table<Post>({ by: ["author"], migrate })),
+        blogWith(() => table<Post>({ by: ["author"], migrations: { 2: migrate } })),
         { version: 2 },
       );
       expect(
@@ -140,20 +140,23 @@ describe("a deploy", () => {
   );
 
   test(
-    "keeps a table unless migrate drops one that the class has lost, and can rename it",
+    "keeps a table unless a step drops one that the class has lost, and can rename it",
     play(async ({ write, read, deploy, fields, until }) => {
       const count = () => read((posts) => posts.count());
       await write(fill(30));
-      await deploy(blogWith(indexed), { version: 2, migrate: () => ({ note: "only this" }) });
+      await deploy(blogWith(indexed), { version: 2, migrations: { 2: () => ({ note: "only this" }) } });
       expect(await count()).toBe(30);
-      await deploy(Scripted, { version: 3, migrate: ({ posts, ...rest }) => ({ ...rest, drafts: posts }) });
+      await deploy(Scripted, {
+        version: 3,
+        migrations: { 3: ({ posts, ...rest }) => ({ ...rest, drafts: posts }) },
+      });
       await write((_, self) => (self.note = "without the table"));
       await deploy(blogWith(indexed), {
         version: 4,
-        migrate: ({ drafts, ...rest }) => ({ ...rest, posts: drafts }),
+        migrations: { 4: ({ drafts, ...rest }) => ({ ...rest, posts: drafts }) },
       });
       expect(await count()).toBe(30);
-      await deploy(Scripted, { version: 5, migrate: (old) => void delete old.posts });
+      await deploy(Scripted, { version: 5, migrations: { 5: (old) => void delete old.posts } });
       await write(() => null);
       await until("the rows are gone", async () => (await fields()) < 20);
     }),

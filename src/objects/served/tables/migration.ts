@@ -1,6 +1,6 @@
 /**
- * Brings an object's tables in line with its class when it is loaded: renames, drops and fills them as `migrate`
- * says.
+ * Brings an object's tables in line with its class when it is loaded: renames, drops and fills them as its
+ * migrations say.
  */
 import { bytesOfText } from "../../../api/objects/messages.ts";
 import { rowText, type StoredTable, type StoredTables, tableField } from "../../../api/objects/tables.ts";
@@ -72,7 +72,7 @@ export async function migrated(
     newNames.set(former, name);
   }
   const isTaken = (name: string): boolean => standIns.has(fields.get(name));
-  // Rows are not lost because migrate has left out a table that the class still has, or that a field has hidden.
+  // Rows are not lost because a step has left out a table that the class still has, or that a field has hidden.
   const isLeftOut = ({ name }: StoredTable): boolean =>
     !newNames.has(name) && (isTaken(name) || !(declared.has(name) || old.graph.root.has(name)));
   dropTables(tables, tables.tables.filter(isLeftOut));
@@ -89,7 +89,7 @@ export async function migrated(
     ];
     if ((table?.rows ?? rows.length) > 0) {
       const from = table === undefined ? old.version : (table.oldest ?? 1);
-      requireSteps(`The table ${name} of ${JSON.stringify(object)}`, declaration.migrate, from, version);
+      requireSteps(`The table ${name} of ${JSON.stringify(object)}`, declaration.migrations, from, version);
     }
     if (table !== undefined) redeclare(tables, table, declaration, backend);
     if (rows.length === 0) continue;
@@ -98,10 +98,10 @@ export async function migrated(
         `A migration returns rows for ${name}, which is a table already. Add them in a method.`,
       );
     checkCluster(backend);
-    // The object may have slept through the versions for which the table has its own `migrate`.
+    // The object may have slept through the versions for which the table has its own steps.
     const { classes } = backend.definition;
     const current = (row: unknown): unknown =>
-      declaration.migrate === undefined
+      declaration.migrations === undefined
         ? row
         : decodeRow(backend, declaration, rowText(old.version, encodeValue(row, classes)));
     for (const part of filling(backend, createTable(tables, name, declaration, version), rows, current)) {

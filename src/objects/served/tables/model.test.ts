@@ -306,8 +306,9 @@ test("a map that becomes a table, whose rows are then migrated, goes on as the m
     const self = { total: 0 };
     const blocks = fc.sample(blockOf(STATEMENTS), { seed: 1, numRuns: RUNS });
     for (const [at, block] of [[], ...blocks.map((each) => [...each, ...LIST])].entries()) {
+      const migrations = Object.fromEntries(Array.from({ length: at }, (_, step) => [step + 2, migrate]));
       class Release extends Shelf {
-        override rows = at === 0 ? (copyOf(map) as never) : table<Row>({ by: ["group"], migrate });
+        override rows = at === 0 ? (copyOf(map) as never) : table<Row>({ by: ["group"], migrations });
         touch(): void {
           this.total++;
         }

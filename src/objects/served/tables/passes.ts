@@ -9,9 +9,9 @@ import { successor } from "./order.ts";
 export const missingIndexes = ({ indexes }: StoredTable, { by }: TableDeclaration): string[] =>
   by.filter((field) => !indexes.some((index) => index.field === field));
 
-/** Whether the declared `migrate` may have rows to change. */
-export const mayMigrate = ({ oldest = 1, version }: StoredTable, { migrate }: TableDeclaration): boolean =>
-  migrate !== undefined && oldest < version;
+/** Whether the declared steps may have rows to change. */
+export const mayMigrate = ({ oldest = 1, version }: StoredTable, { migrations }: TableDeclaration): boolean =>
+  migrations !== undefined && oldest < version;
 
 /**
  * Takes up what a deploy has changed in a declaration. An index goes only with a new version: until then, a server of
@@ -38,7 +38,7 @@ export function redeclare(
   // A table that 0.5.0 has migrated is only checked, and its indexes answer meanwhile.
   if (migrates && table.oldest !== undefined) table.migratesTo = version;
   if (added.length > 0 || migrates || isForeign) beginPass(table, "", 0);
-  // Another server may have a corrected `migrate`.
+  // Another server may have a corrected step.
   else if (table.failed !== undefined && table.failed.server !== server) retryFailed(table);
   // A server of 0.5.0 may have begun the pass anew, at the very same key.
   else if (table.pass !== undefined) table.pass = { ...table.pass, end: undefined };
@@ -55,32 +55,34 @@ export function retryFailed(table: StoredTable): void {
   beginPass(table, first, rowsBefore, table.cursor === undefined ? successor(last) : undefined);
 }
 
-export function endPass(table: StoredTable, hasMigrate: boolean): void {
+export function endPass(table: StoredTable, hasMigrations: boolean): void {
   table.cursor = table.pass = undefined;
-  // A row that `migrate` rejects has no new values. One that merely lacks its `migrate` would be missed.
-  for (const index of table.indexes) index.isBuilt = hasMigrate || table.failed === undefined;
+  // A row that a step rejects has no new values. One that merely lacks its step would be missed.
+  for (const index of table.indexes) index.isBuilt = hasMigrations || table.failed === undefined;
   if (table.failed !== undefined) return;
-  table.oldest = hasMigrate ? table.version : (table.migratesTo ?? table.oldest);
+  table.oldest = hasMigrations ? table.version : (table.migratesTo ?? table.oldest);
   table.migratesTo = undefined;
 }
 
-/** Where a `migrate` was removed too early, puts one in its place that refuses the rows which still need it. */
+/** Where `migrations` was removed too early, puts in a step that refuses the rows which still need it. */
 export function withOwedMigrations(
   declared: ReadonlyMap<string, TableDeclaration>,
   stored: StoredTables | undefined,
+  version: number,
 ): Map<string, TableDeclaration> {
   const all = new Map(declared);
   for (const [name, declaration] of declared) {
     const owing = [named(stored, name), ...(stored?.backlog?.filter(({ table }) => table === name) ?? [])];
     const to = Math.max(...owing.map((each) => each?.migratesTo ?? 0));
-    if (to === 0 || declaration.migrate !== undefined) continue;
-    const migrate = (_row: unknown, from: number): void => {
-      if (from < to)
-        throw new MissingStepError(
-          `A row of ${name} still has version ${from}. Put the table's migration to version ${to} back, until upgrade() has succeeded.`,
-        );
+    if (to === 0 || declaration.migrations !== undefined) continue;
+    const refuse = (_row: unknown, from: number): never => {
+      throw new MissingStepError(
+        `A row of ${name} still has version ${from}. Put the table's migration to version ${to} back, until upgrade() has succeeded.`,
+      );
     };
-    all.set(name, { ...declaration, migrate });
+    const migrations = new Map<number, typeof refuse | null>([[to, refuse]]);
+    for (let later = to + 1; later <= version; later++) migrations.set(later, null);
+    all.set(name, { ...declaration, migrations });
   }
   return all;
 }

@@ -1,4 +1,4 @@
-/** What a table's `migrate` makes of rows, and which indexes it leaves as they are (SPEC.md, TB9). */
+/** What a table's steps make of rows, and which indexes they leave as they are (SPEC.md, TB9). */
 import { type StoredIndex, type StoredTable, valueInRow, versionOfRow } from "../../../api/objects/tables.ts";
 import { decodeValue } from "../../classes/encoding.ts";
 import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
@@ -7,8 +7,8 @@ import type { Backend } from "../base/backend.ts";
 import { decodeRow } from "./catalog.ts";
 import { badRequest, entriesOf } from "./order.ts";
 
-export const needsMigration = (table: StoredTable, { migrate }: TableDeclaration, text: string): boolean =>
-  migrate !== undefined && versionOfRow(text) < (table.migratesTo ?? table.version);
+export const needsMigration = (table: StoredTable, { migrations }: TableDeclaration, text: string): boolean =>
+  migrations !== undefined && versionOfRow(text) < (table.migratesTo ?? table.version);
 
 /** What `use` makes of the migrated row, or what either of them has thrown. */
 export function withMigrated<R>(
@@ -43,7 +43,7 @@ export function noteMigration(table: StoredTable, before: string, row: unknown):
 
 /**
  * A row that could not be migrated keeps its entries, so that a read fails instead of silently leaving it out. If its
- * `migrate` now returns a `row`, that must not pass for one with the old value.
+ * migration now returns a `row`, that must not pass for one with the old value.
  */
 export function checkListed(
   table: StoredTable,

@@ -93,11 +93,12 @@ export class RowObjects {
     return this.#held.hold(row.decoded === null ? { ...row, decoded: [] } : row).value;
   }
 
-  /** Copies what `migrate` returns, which may have parts that it gives to every row, such as a default. */
+  /** Copies what a step returns, which may have parts that it gives to every row, such as a default. */
   #decode(name: string, text: string): unknown {
     const [{ backend }, declaration] = [this.#tables, this.#tables.declared.get(name)!];
     const value = decodeRow(backend, declaration, text);
-    const isMigrated = declaration.migrate !== undefined && versionOfRow(text) < backend.definition.version;
+    const isMigrated =
+      declaration.migrations !== undefined && versionOfRow(text) < backend.definition.version;
     return isMigrated ? this.copy(value) : value;
   }
 

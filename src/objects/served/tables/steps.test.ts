@@ -29,7 +29,8 @@ test.each<[string, object, object?]>([
   ['from 2 on, not "1"', { version: 2, migrations: { 1: note } }],
   ["an object with a step for each version", { version: 2, migrations: [note] }],
   ["Step 2 of migrations is a function", { version: 2, migrations: { 2: undefined } }],
-  ["migrations replaces migrate", { version: 3, migrate: note, migrations: { 3: note } }],
+  ["migrate was removed", { version: 3, migrate: note, migrations: { 3: note } }],
+  ["migrate was removed", { version: 2 }, { migrate: text }],
   ["The table posts has step 2", {}, { migrations: { 2: text } }],
   ["The table posts lacks step 3", { version: 3 }, { migrations: { 2: text } }],
   [
@@ -42,11 +43,9 @@ test.each<[string, object, object?]>([
 });
 
 test(
-  "fields and rows pass once through the steps that they lack, also after a move from migrate",
+  "fields and rows pass once through the steps that they lack",
   play(async ({ write, deploy, errors }) => {
     await write(fill(1));
-    await deploy(blogOf({ migrate: text }), { version: 2, migrate: note });
-    expect(await write(both)).toEqual(["1", "01"]);
     await deploy(blogOf({ migrations: { 2: text } }), { version: 2, migrations: { 2: note } });
     expect(await write(both)).toEqual(["1", "01"]);
     await deploy(blogOf({ migrations: { 2: text, 3: null, 4: text, 5: text } }), {

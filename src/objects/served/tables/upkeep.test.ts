@@ -170,18 +170,18 @@ function holdPasses(): () => void {
 
 const by = ["price"] as const;
 /** Changes only the last row, and fails for these prices. */
-const negating = (...failing: number[]): Options => ({
-  by,
-  migrate({ price }: Order) {
+const negate =
+  (...failing: number[]) =>
+  ({ price }: Order): Order => {
     if (failing.includes(price)) throw new Error("no rate");
     return { price: price === ROWS ? -price : price };
-  },
-});
+  };
+const negating = (...failing: number[]): Options => ({ by, migrations: { 2: negate(...failing) } });
 const rowsOf = (...numbers: number[]) =>
   numbers.map((number) => ({ table: "orders", key: addedKey(number) }));
 
 test(
-  "upgrade() and the indexes wait for the last row, also across servers, and migrate can then go",
+  "upgrade() and the indexes wait for the last row, also across servers, and the step can then go",
   play({ by }, async ({ call, deploy }) => {
     const release = holdPasses();
     const onDone = vi.fn<(report: unknown) => void>();
@@ -209,7 +209,7 @@ test(
     vi.mocked(Revisions.prototype.page).mockImplementationOnce(function (this: Revisions, at, span) {
       return sleep(8_000).then(() => page.call(this, at, span, 2 * ROWS));
     });
-    const { db } = await deploy(2, { by, migrate: (old: Order) => ({ ...old, words: [1] }) });
+    const { db } = await deploy(2, { by, migrations: { 2: (old: Order) => ({ ...old, words: [1] }) } });
     const patient = db.shops.get("shop").call;
     const calls = Promise.all([patient.search("call"), patient.note("after")]);
     await sleep(3_000);
@@ -221,11 +221,11 @@ test(
 );
 
 test(
-  "a migrate that comes out differently each time stores what it has shown",
+  "a step that comes out differently each time stores what it has shown",
   play({}, async ({ call, deploy }) => {
     const release = holdPasses();
     let price = 0;
-    const options = { migrate: () => ({ price: ++price }) };
+    const options = { migrations: { 2: () => ({ price: ++price }) } };
     await deploy(2, options);
     const read = () => call.priceOf(addedKey(ROWS));
     const shown = await Promise.all([read(), read()]);
@@ -239,12 +239,12 @@ test(
 test(
   "a row whose migration has failed is never found by its old value",
   play({ by }, async ({ call, deploy }) => {
-    let options = negating(ROWS);
-    const { upgrade } = await deploy(2, { by, migrate: (old: Order) => options.migrate!(old, 1) });
+    let step = negate(ROWS);
+    const { upgrade } = await deploy(2, { by, migrations: { 2: (old: Order) => step(old) } });
     await upgrade();
     await expect(call.find(ROWS)).rejects.toThrow("no rate");
     await expect(call.count(ROWS)).rejects.toThrow("no rate");
-    options = negating();
+    step = negate();
     await expect(call.find(ROWS)).rejects.toThrow("still listed by its old price");
     await upgrade();
     expect([await call.find(ROWS), await call.find(-ROWS)]).toEqual([0, 1]);
@@ -252,7 +252,7 @@ test(
 );
 
 test(
-  "upgrade() builds an index, and runs a migrate, that came without a new version",
+  "upgrade() builds an index, and runs a step, that came without a new version",
   play({}, async ({ sim, call, deploy, stored }) => {
     const ahead = await sim.connect({ keyspaces: keyspacesOf(1, { by }) });
     expect((await ahead.shops.upgrade()).failed).toMatchObject([{ error: { code: "outdated" } }]);
@@ -266,7 +266,7 @@ test(
 );
 
 test(
-  "upgrade() names each row that fails, until it is deleted or migrate is corrected",
+  "upgrade() names each row that fails, until it is deleted or the step is corrected",
   play({ by }, async ({ call, deploy }) => {
     const { upgrade } = await deploy(2, negating(3, 510, ROWS));
     const error = { message: expect.stringMatching(/3 rows of orders .*0510.*: no rate/) };
@@ -280,7 +280,7 @@ test(
 );
 
 test(
-  "rows whose migrate was removed too early are refused until it is back",
+  "rows whose step was removed too early are refused until it is back",
   play({ by }, async ({ call, deploy }) => {
     const release = holdPasses();
     await deploy(2, negating());
@@ -291,7 +291,7 @@ test(
     expect(await call.priceOf(addedKey(1))).toBe(1);
     await expect(call.priceOf(addedKey(ROWS))).rejects.toThrow("migration to version 2 back");
     await expect(call.find(-ROWS)).rejects.toThrow("migration to version 2 back");
-    await deploy(3, negating());
+    await deploy(3, { by, migrations: { 2: negate(), 3: null } });
     expect(await call.find(-ROWS)).toBe(1);
   }),
 );
@@ -411,11 +411,11 @@ test(
 );
 
 test(
-  "rows do not share the defaults that migrate gives them",
+  "rows do not share the defaults that a step gives them",
   play({}, async ({ call, deploy }) => {
     const release = holdPasses();
     const defaults = { words: [] };
-    const { upgrade } = await deploy(2, { migrate: (old: Order) => ({ ...old, ...defaults }) });
+    const { upgrade } = await deploy(2, { migrations: { 2: (old: Order) => ({ ...old, ...defaults }) } });
     await call.addWord(addedKey(510), 7);
     release();
     await upgrade();

@@ -102,7 +102,7 @@ test.each(["nothing", "changed", "cleared"])(
       if (what !== "nothing") await call.fill(2);
       if (what === "cleared") await call.clear();
       expect(
-        await deploy({ ...BOXES, migrate: ({ boxes }) => ({ boxes: 12 * boxes, units: 0 }) }, 2),
+        await deploy({ ...BOXES, migrations: { 2: ({ boxes }) => ({ boxes: 12 * boxes, units: 0 }) } }, 2),
       ).toEqual([]);
       expect(await call.read()).toBe({ nothing: 36, changed: 72, cleared: 0 }[what]);
       await call.clear();
@@ -112,14 +112,14 @@ test.each(["nothing", "changed", "cleared"])(
 
 test("a trigger that reads a renamed field of an old row fails until it takes the version", () =>
   play(async ({ call, deploy }) => {
-    const migrate = ({ boxes }: Row): Row => ({ units: 12 * boxes! });
-    expect(await deploy({ onChange: "_units", migrate }, 2)).toEqual([
+    const migrations = { 2: ({ boxes }: Row): Row => ({ units: 12 * boxes! }) };
+    expect(await deploy({ onChange: "_units", migrations }, 2)).toEqual([
       [expect.stringContaining("old.units had another shape"), [{ table: "rows", key: "a" }]],
     ]);
     expect(await deploy({ onChange: "_units" }, 2)).toEqual([
       [expect.stringContaining("migration to version 2 back"), [{ table: "rows", key: "a" }]],
     ]);
-    expect(await deploy({ onChange: "_either", migrate }, 2)).toEqual([]);
+    expect(await deploy({ onChange: "_either", migrations }, 2)).toEqual([]);
     expect(await call.read()).toBe(36);
   }));
 
@@ -168,9 +168,9 @@ function shelvesOf(version: number, triggers: Record<string, `_${string}` | null
         Reflect.set(this, name, table(onChange === null ? {} : { onChange }));
     }
   }
-  const migrate = ({ b }: { b: unknown }): object => ({ a: b });
+  const migrations = { 2: ({ b }: { b: unknown }): object => ({ a: b }) };
   return {
-    shelves: served(Release, { shards: 1, version, ...(version > 1 && { migrate }) }),
+    shelves: served(Release, { shards: 1, version, ...(version > 1 && { migrations }) }),
     tally: counter(),
   };
 }

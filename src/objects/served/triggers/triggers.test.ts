@@ -358,7 +358,7 @@ test(
   play(async ({ run, deploy, upgrade, expectChanges }) => {
     await run(fill(200));
     await deploy(
-      { ...TRIGGER, migrate: ({ number }: Row) => ({ number: Math.min(number, 49) }) },
+      { ...TRIGGER, migrations: { 2: ({ number }: Row) => ({ number: Math.min(number, 49) }) } },
       { version: 2 },
     );
     expect(await upgrade()).toEqual([]);
@@ -435,7 +435,7 @@ test("a trigger follows rows from an array into a table, through a rename, and o
   simulate({ keyspaces: {}, nodes: 1, seed: 1, faults: [] }, async ({ connect }) => {
     const releases: [
       fields: () => object,
-      migrate: (old: { log: string[]; rows: unknown }) => object,
+      step: (old: { log: string[]; rows: unknown }) => object,
       log: string[],
     ][] = [
       [() => ({ rows: [1, 2] }), (old) => old, []],
@@ -443,7 +443,7 @@ test("a trigger follows rows from an array into a table, through a rename, and o
       [() => ({ renamed: table(TRIGGER) }), ({ log, rows }) => ({ log, renamed: rows }), []],
       [() => ({}), ({ log }) => ({ log }), ["-1", "-2"]],
     ];
-    for (const [at, [fields, migrate, log]] of releases.entries()) {
+    for (const [at, [fields, step, log]] of releases.entries()) {
       class Release {
         log: string[] = [];
         takes = 0;
@@ -459,7 +459,9 @@ test("a trigger follows rows from an array into a table, through a rename, and o
         }
       }
       const { logs } = await connect({
-        keyspaces: { logs: served(Release, { shards: 1, version: at + 1, migrate }) },
+        keyspaces: {
+          logs: served(Release, { shards: 1, version: at + 1, migrations: at > 0 ? { [at + 1]: step } : {} }),
+        },
         ensure: true,
       });
       const server = await logs.serve();

@@ -132,8 +132,8 @@ export class Feeds {
     if (!this.#feeds.has(poll.feed) && poll.after === "") {
       if (!isConfirmed) return false;
       const { version } = releaseIn(task.request.signature);
-      const reshaped = [...(this.#object.tables?.declared ?? [])].flatMap(([name, { migrate }]) =>
-        mayReshape(migrate, version, host.definition.version) ? name : [],
+      const reshaped = [...(this.#object.tables?.declared ?? [])].flatMap(([name, { migrations }]) =>
+        mayReshape(migrations, version, host.definition.version) ? name : [],
       );
       this.#feeds.set(poll.feed, new Feed(uniqueId(host.caller.driver), reshaped));
     }

@@ -86,15 +86,17 @@ interface Shelf extends Journal {
 
 type Keyspaces = { readonly sim: ServedOf<Shelf> };
 
+const stepsTo = <Step>(version: number, step: Step): Record<number, Step> =>
+  Object.fromEntries(Array.from({ length: version - 1 }, (_, at) => [at + 2, step]));
+
 function classOf(version: number, hasTrigger: boolean): new () => Shelf {
   const hasIndex = version % 3 !== 0;
   // A row whose step is skipped or repeated has the wrong version.
   const step = (old: Row): Row => ({ ...old, version: old.version + 1 });
-  const migrations = Object.fromEntries(Array.from({ length: version - 1 }, (_, at) => [at + 2, step]));
   return class extends Journal {
     rows = table<Row>({
       by: hasIndex ? ["group"] : [],
-      ...(version < 3 ? { migrate: (old: Row) => ({ ...old, version }) } : { migrations }),
+      migrations: stepsTo(version, step),
       ...(hasTrigger && { onChange: "_onRow" }),
     });
     numbers = new Map<string, number>();
@@ -191,8 +193,9 @@ export function objectTables(options: SimulationOptions): ObjectWorkload<Keyspac
           ...choice,
           version,
           // A new version without the trigger removes it, and it then gets all rows anew.
-          migrate: (old: { triggered: Map<string, number> }) =>
+          migrations: stepsTo(version, (old: { triggered: Map<string, number> }) =>
             hasTrigger ? undefined : old.triggered.clear(),
+          ),
           readOnly: ["audit", "auditInSteps"],
         }),
       });

@@ -45,7 +45,7 @@ export function visitors(options: SimulationOptions): ObjectWorkload<Keyspaces> 
     const sim = served(isNext ? nextRelease(ServedTable) : ServedTable, {
       ...choice,
       ...own.classOptions(),
-      ...(isNext && below(3) === 0 && { version: 2, migrate }),
+      ...(isNext && below(3) === 0 && { version: 2, migrations: { 2: migrate } }),
     });
     const keyspaces = { sim, copies: replicated(isNext ? nextRelease(Table) : Table, COPIES) };
     const hasBegun = (): boolean => !isNext || isDeploying;

@@ -88,7 +88,7 @@ export const keyspaces = {
     getters: "declared",
     release: String(EDITION),
     version: EDITION,
-    migrate: (old: Shop, migratedFrom) => ({ items: old.items, migratedFrom }),
+    migrations: EDITION > 1 ? { 2: (old: Shop, migratedFrom) => ({ items: old.items, migratedFrom }) } : {},
   }),
 };
 

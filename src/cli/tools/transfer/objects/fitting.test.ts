@@ -206,7 +206,7 @@ test(
       expect(await imported(line({ fields: { credit_cents: 5 } }))).toMatch(/^ok.*version is missing/s);
       expect(await customers.get("c").call.read("creditCents")).toBe(5);
     },
-    { version: 2, migrate: (old) => ({ creditCents: old.credit_cents }) },
+    { version: 2, migrations: { 2: (old) => ({ creditCents: old.credit_cents }) } },
   ),
 );
 
@@ -329,6 +329,6 @@ test(
         expect(await customers.get("c").call.read("creditCents")).toBe(500);
       }
     },
-    { version: 2, migrate: (old: { credit: number }) => ({ creditCents: 100 * old.credit }) },
+    { version: 2, migrations: { 2: (old: { credit: number }) => ({ creditCents: 100 * old.credit }) } },
   ),
 );

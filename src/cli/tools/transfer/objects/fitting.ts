@@ -168,7 +168,7 @@ export class Fitting {
     return this.#outline?.members?.tables.find((table) => table.name === name);
   }
 
-  /** Whether the class reads the fields or rows of this version as they are, without a `migrate`. */
+  /** Whether the class reads the fields or rows of this version as they are, without a migration. */
   #isCurrent(version: number, table?: string): boolean {
     const declared = table === undefined ? this.#outline : this.#tableOf(table);
     return version === this.#outline?.version || declared?.migrates === false;
@@ -219,7 +219,7 @@ export class Fitting {
     return { ...line, fields };
   }
 
-  /** A line without a version has version 1. If it was written for the present class, `migrate` would spoil it. */
+  /** A line without a version has version 1. If it was written for the present class, a step would spoil it. */
   #checkFirstVersion(json: unknown, present: Place): void {
     const { version } = this.#outline!;
     if (version === 1) return;

@@ -314,8 +314,9 @@ describe("a served object", () => {
   });
 
   test("is migrated from the versions in its lines", async () => {
+    const step = (old: { from: number }, from: number) => ({ from: old.from || from });
     class Notes {
-      rows = table<{ from: number }>({ by: ["from"], migrate: (_, from) => ({ from }) });
+      rows = table<{ from: number }>({ by: ["from"], migrations: { 2: step, 3: step } });
       async all() {
         return (await this.rows.sortedBy("from").first(9)).map(({ key, value }) => key + value.from);
       }

@@ -80,7 +80,7 @@ function misfit(object: IncomingObject, { version, maxStateBytes, tables }: Clas
   if (head.type !== "served") return "the class of this keyspace is served, not replicated";
   if (head.version > version)
     return `it has version ${head.version}, and the servers have ${version}; deploy that version first`;
-  // What an earlier version has stored is for `migrate` to rename, move or drop.
+  // What an earlier version has stored is for the steps to rename, move or drop.
   const isCurrent = head.version === version;
   if (isCurrent && head.size > maxStateBytes)
     return `its fields take ${head.size} bytes, and the class has a maxStateBytes of ${maxStateBytes}`;

@@ -53,7 +53,7 @@ export class ObjectTables {
     this.triggers = triggers;
     this.hasTriggers = [...declared.values()].some(({ onChange }) => onChange !== undefined);
     this.backend = object.backend;
-    this.declared = withOwedMigrations(declared, loaded.tables);
+    this.declared = withOwedMigrations(declared, loaded.tables, object.backend.definition.version);
     this.waits = new IndexWaits(object.host.caller.driver.clock.now());
     this.released = loaded.state.graph.audit && new ReleasedRows();
     this.revisions = new Revisions(object, loaded, {

@@ -38,7 +38,7 @@ import { SupersededError, type TableOwner } from "../../tables/stored-fields.ts"
 /** Each step holds up its shard for a few milliseconds. */
 const FIELDS_PER_STEP = 500;
 const ROWS_PER_DRY_STEP = 5_000;
-/** A step ends with the row that brings it to so many rows and index entries, or to so much time in `migrate`. */
+/** A step ends with the row that brings it to so many rows and index entries, or to so much time in migrations. */
 const MAX_STEP_WORK = 2_000;
 export const MAX_STEP_MS = 20;
 /** The reported rows of one pass. `upgrade()` names all. */
@@ -105,7 +105,7 @@ export class TableMaintenance {
   }
 
   /**
-   * The new texts of rows that a run has read at a revision, by key, without those that fail. A `migrate` may come out
+   * The new texts of rows that a run has read at a revision, by key, without those that fail. A step may come out
    * differently each time, so its first result is stored, and every reader gets that.
    */
   migrate(at: Revision, { id }: StoredTable, rows: readonly TableEntry<string>[]): Map<string, string> {
@@ -120,7 +120,9 @@ export class TableMaintenance {
     // A full keyspace must stay readable.
     const isRefused = host.caller.driver.clock.now() < upkeepRefusedAt + 2 * PAUSE_AFTER_REFUSAL_MS;
     if (table?.cursor === undefined || isRefused) return texts;
-    const declaration = withOwedMigrations(this.#declared, stored).get(table.name)!;
+    const declaration = withOwedMigrations(this.#declared, stored, this.#object.host.definition.version).get(
+      table.name,
+    )!;
     const writes: RowWrite[] = [];
     for (const [key, before] of unwritten) {
       const after = withMigrated(host, declaration, before, (row) => encodeRow(host, table.name, row));
@@ -226,7 +228,7 @@ export class TableMaintenance {
   }
 
   /**
-   * Runs `migrate` without storing rows, which takes a fraction of the pass, to find the indexes that need not wait
+   * Runs the steps without storing rows, which takes a fraction of the pass, to find the indexes that need not wait
    * for that.
    */
   async #dryRun(from: StoredTable): Promise<void> {
@@ -235,8 +237,8 @@ export class TableMaintenance {
     const span = restOfPass(from, from.pass!.dryRun ?? from.cursor!);
     const { texts, rest } = await revisions.page(revisions.latest, span, ROWS_PER_DRY_STEP);
     const declaration = this.#declared.get(from.name)!;
-    // Without its `migrate`, nothing says where a row belongs.
-    const indexes = declaration.migrate === undefined ? [] : indexesInDryRun(from);
+    // Without its steps, nothing says where a row belongs.
+    const indexes = declaration.migrations === undefined ? [] : indexesInDryRun(from);
     const trial = { ...from, pass: { ...from.pass!, unchanged: indexes.map(({ id }) => id) } };
     let deadline = driver.clock.now() + MAX_STEP_MS;
     for (const before of texts.values()) {
@@ -264,7 +266,9 @@ export class TableMaintenance {
     const stored = copyOf(revisions.latest.stored);
     const table = stored.tables.find((each) => each.id === id);
     if (table === undefined) return;
-    const declaration = withOwedMigrations(this.#declared, stored).get(table.name)!;
+    const declaration = withOwedMigrations(this.#declared, stored, this.#object.host.definition.version).get(
+      table.name,
+    )!;
     // A call that has written a row meanwhile has migrated and indexed it.
     const written = new Set([...stepsSince(at)].flatMap(({ touched }) => touched));
     const fields = [...texts.keys()].sort(compare);
@@ -283,7 +287,7 @@ export class TableMaintenance {
     }
     this.#rowsPerRead = Math.min(FIELDS_PER_STEP, 2 * (done || this.#rowsPerRead));
     const next = fields[done] ?? rest?.from;
-    if (next === undefined) endPass(table, this.#declared.get(table.name)!.migrate !== undefined);
+    if (next === undefined) endPass(table, this.#declared.get(table.name)!.migrations !== undefined);
     else table.pass = { ...table.pass, cursor: (table.cursor = keyIn(next)), rows: pass!.rows + done };
     this.#commit(stored, writes);
   }

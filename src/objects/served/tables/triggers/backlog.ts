@@ -83,7 +83,8 @@ export function redeclareTriggers(
     const declaration = declared.get(backlog.table);
     backlog.method = declaration?.onChange ?? backlog.method;
     backlog.problem = undefined;
-    if (isNewVersion && declaration?.migrate !== undefined) backlog.migratesTo = backend.definition.version;
+    if (isNewVersion && declaration?.migrations !== undefined)
+      backlog.migratesTo = backend.definition.version;
     const isUndeclared = declaration === undefined && named(stored, backlog.table) !== undefined;
     if (isNewVersion && !isUndeclared && !canPass(backlog, declared, backend)) endBacklog(stored, backlog);
   }

@@ -169,7 +169,7 @@ export class TriggerDraft {
     const { backend, declared } = this.#draft.tables;
     return (
       text !== null &&
-      declared.get(name)?.migrate !== undefined &&
+      declared.get(name)?.migrations !== undefined &&
       versionOfRow(text) < backend.definition.version
     );
   }
@@ -285,10 +285,10 @@ export class TriggerDraft {
     if ((before && valueInRow(before)) === (after && valueInRow(after))) return;
     const { run, tables } = this.#draft;
     const { backend, declared } = tables;
-    const migrate = declared.get(name)?.migrate;
+    const migrations = declared.get(name)?.migrations;
     const rows = [
-      after === null ? undefined : decodeRow(backend, { migrate }, after),
-      before === null ? undefined : oldRow(backend, method, migrate, before),
+      after === null ? undefined : decodeRow(backend, { migrations }, after),
+      before === null ? undefined : oldRow(backend, method, migrations, before),
       before === null ? undefined : versionOfRow(before),
     ];
     const contents = contentsOf(rows[0]);

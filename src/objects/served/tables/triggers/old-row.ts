@@ -25,25 +25,25 @@ function hasShape(old: unknown, migrated: unknown): boolean {
 const reshapedFields = (old: object, migrated: object): string[] =>
   Object.keys(migrated).filter((field) => !hasShape(Reflect.get(old, field), Reflect.get(migrated, field)));
 
-/** The row as the trigger has last got it. Unless that takes `from`, reading a field that `migrate` reshapes throws. */
+/** The row as the trigger has last got it. Unless that takes `from`, reading a field that a step reshapes throws. */
 export function oldRow(
   backend: Backend,
   method: string,
-  migrate: TableDeclaration["migrate"],
+  migrations: TableDeclaration["migrations"],
   text: string,
 ): unknown {
   const [{ definition }, from] = [backend, versionOfRow(text)];
-  const old = decodeRow(backend, { migrate: undefined }, text);
-  if (migrate === undefined || from >= definition.version) return old;
+  const old = decodeRow(backend, { migrations: undefined }, text);
+  if (migrations === undefined || from >= definition.version) return old;
   // Unlike a function's `length`, its signature counts the parameters that have defaults.
   const [, parameters] = definition.signatures.get(method)!.signature;
   if (parameters > 3) return old;
   let migrated: unknown;
   try {
-    migrated = decodeRow(backend, { migrate }, text);
+    migrated = decodeRow(backend, { migrations }, text);
   } catch (error) {
     if (error instanceof MissingStepError) throw error;
-    // A row that `migrate` rejects can still be replaced or deleted.
+    // A row that a step rejects can still be replaced or deleted.
     return old;
   }
   const refuse = (what: string): never => {
