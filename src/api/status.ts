@@ -100,6 +100,8 @@ export interface ReplicaStatus extends ReplicaDescription {
 export interface Obstacle {
   readonly problem:
     | "starting"
+    /** The data is from before 1.3.0, and a member is down or runs such a release. */
+    | "upgrade-pending"
     | "stopping"
     /** Local data is damaged, and is repaired as soon as the other nodes have all of it. */
     | "damaged"

@@ -254,6 +254,9 @@ export interface TransportHandlers {
 /** The version of the peer protocol. `SINCE` in `versions.ts` lists what each one added. */
 export const PEER_VERSION = 12;
 
+/** That of release 1.3.0. A node links with no older one, and serves no cluster below it (`node/catalog/floor.ts`). */
+export const OLDEST_PEER_VERSION = 12;
+
 export interface PeerIdentity {
   /** 16 bytes in hex; nodes of different clusters never talk to each other. */
   readonly cluster: string;
@@ -297,6 +300,8 @@ export interface Transport {
   isUp(peer: NodeId): boolean;
   /** The version of the nodes' protocol that both sides know, while the peer is up; 0 otherwise. */
   versionOf(peer: NodeId): number;
+  /** The peer has refused the last attempt to connect, since the two have no version in common. */
+  speaksOtherVersions?(peer: NodeId): boolean;
   /** One request to an address and its response. Used to join a cluster, before the node has an identity. */
   call(
     to: Address,

@@ -345,7 +345,7 @@ export interface KvorumNode {
    * Writes that this node had acknowledged as a primary, alone, before another one took over without them.
    */
   readonly lost: LostFiles;
-  /** Null while the data directory is not open. */
+  /** Null while the data directory is not open, or the cluster is below the floor. */
   readonly backup: BackupAccess | null;
   readonly inquiries: Pick<Inquiries, "self" | "serve" | "ask">;
   metrics(): NodeMetrics;
@@ -353,6 +353,8 @@ export interface KvorumNode {
   readonly takesTraces?: boolean;
   /** The version of the protocol between nodes that all members have committed to. */
   readonly clusterVersion?: number;
+  /** The refusal that all clients get while the cluster waits for its operator to complete an upgrade. */
+  readonly upgradePending?: Failure | null;
   /** Like `execute`: forwarded to where it has to be decided. */
   admin(request: AdminRequest, done: (result: AdminResult) => void): void;
   /** Is called when the node becomes ready, or at once if it is. */

@@ -30,6 +30,8 @@ export interface NodeContext {
   readonly roundTrips: PeerRoundTrips;
   /** The routing table of the newest locally known catalog. */
   table(): RoutingTable;
+  /** Also true while this node has no catalog. See `catalog/floor.ts`. */
+  isBelowFloor(): boolean;
   room(): CopyRoom;
   isUp(node: NodeId): boolean;
   /** A member's current peer protocol version; 0 if it is unreachable. */

@@ -11,6 +11,7 @@ import type { GroupId, NodeId } from "../core/ids.ts";
 import { keyspaceOfDatabase } from "../core/keys/databases.ts";
 import type { Millis } from "../core/replication/machine.ts";
 import type { TimeAlone } from "../core/replication/ordered.ts";
+import type { Failure } from "../core/reply.ts";
 import type { World } from "../core/world.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
 import type { DatabaseCall, DatabaseWatch } from "../data/engine/database-call.ts";
@@ -23,6 +24,7 @@ import type {
   NodeMetrics,
   ReplyCallback,
 } from "./api.ts";
+import { floorRefusal } from "./catalog/floor.ts";
 import type { UsersKnowledge } from "./catalog/known-users.ts";
 import { CATALOG_BEHIND, namesUnknown, NodeCatalogReader } from "./requests/catalog-reader.ts";
 import { RoutingTable } from "./catalog/routing-table.ts";
@@ -91,6 +93,7 @@ export class Node implements KvorumNode {
       table: new RoutingTable(EMPTY_CATALOG),
       catalogCurrent: false,
       waiting: { reason: "the data directory", since: world.clock.now() },
+      floorWait: null,
       closing: false,
       storageProblem: null,
       isDamaged: false,
@@ -137,13 +140,16 @@ export class Node implements KvorumNode {
       logger,
       joinTimeout: options.requestTimeout,
       limit: options.limits.maxSubscriptions,
+      refusal: () => this.#requests.refuseBelowFloor(),
     });
     this.relay = new CallRelay({
       clock,
       random,
       node: this,
       running: () =>
-        this.#state.catalogCurrent && !this.#state.closing ? (this.#state.running?.context ?? null) : null,
+        this.#state.catalogCurrent && !this.#state.closing && this.#state.floorWait === null
+          ? (this.#state.running?.context ?? null)
+          : null,
     });
     this.#scripts = new Scripts(this.#requests, this.channels, logger, () => this.#state.table);
     const parts: NodeParts = {
@@ -283,7 +289,13 @@ export class Node implements KvorumNode {
   }
 
   #administer(request: AdminRequest, done: (result: AdminResult) => void): void {
-    const running = this.#state.running;
+    const { running, floorWait } = this.#state;
+    const helpsUpgrade = request.type === "node-remove" || request.type === "upgrade-finish";
+    if (floorWait !== null && !(helpsUpgrade && this.#state.catalogCurrent)) {
+      const [code, message] = floorRefusal(floorWait);
+      done({ ok: false, code, message });
+      return;
+    }
     if (running === null || !this.#state.catalogCurrent || this.#state.closing) {
       const reason = this.#state.closing
         ? "the node is shutting down"
@@ -319,9 +331,10 @@ export class Node implements KvorumNode {
   }
 
   get backup(): BackupAccess | null {
-    return (
-      this.#state.running && backupAccess(this.#requests, this.#state.running, this.#state.table.catalog)
-    );
+    const { running, floorWait, table } = this.#state;
+    return running === null || floorWait !== null
+      ? null
+      : backupAccess(this.#requests, running, table.catalog);
   }
 
   users(): readonly CatalogUser[] {
@@ -347,6 +360,10 @@ export class Node implements KvorumNode {
 
   redirect(group: GroupId): NodeId | null {
     return this.#state.running?.router.redirect(group) ?? null;
+  }
+
+  get upgradePending(): Failure | null {
+    return this.#state.floorWait?.isLasting === true ? this.#requests.refuseBelowFloor() : null;
   }
 
   get clusterVersion(): number {

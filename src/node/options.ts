@@ -144,6 +144,8 @@ export interface NodeOptions {
   readonly clusterId?: string | undefined;
   /** Holds the upgrade if the cluster has an older version (cluster/upgrade/SPEC.md). */
   readonly holdUpgrade?: boolean;
+  /** The lowest cluster version that it serves (catalog/floor.ts). Only simulations, to make old data, choose one. */
+  readonly floor?: number;
   /** When the open data directory was created, which differs in a copy of its files; null: unknown. */
   readonly directoryCreatedAt?: () => number | null;
   /** The id of the drive that holds the data directory. A drive restored from a snapshot has a new id. */

@@ -1,7 +1,7 @@
 /** A simulated machine: a disk that outlives processes, and at most one process that runs a node. */
 import { type GroupId, SYSTEM_GROUP } from "../core/ids.ts";
 import type { Site } from "../core/replication/mesh.ts";
-import { type Address, type Logger, PEER_VERSION, type World } from "../core/world.ts";
+import { type Address, type Logger, PEER_VERSION, type World, OLDEST_PEER_VERSION } from "../core/world.ts";
 import type { NodeAddresses } from "../node/catalog/state.ts";
 import { loadIdentity } from "../node/cluster/identity.ts";
 import { Node } from "../node/node.ts";
@@ -153,6 +153,8 @@ export class SimulatedHost {
   /** The cluster that it must belong to, from its next start on. */
   clusterId: string | undefined;
   holdUpgrade = false;
+  /** The lowest cluster version that it serves, from its next start on. At first it serves the one that it founds. */
+  floor: number;
   /** For its next start. */
   plausibleTime: NodeOptions["plausibleTime"];
   /** Why the last start failed. */
@@ -163,6 +165,7 @@ export class SimulatedHost {
     this.#setup = setup;
     this.#options = options;
     this.peerVersion = options.peerVersion ?? PEER_VERSION;
+    this.floor = Math.min(OLDEST_PEER_VERSION, this.peerVersion);
     this.writesDurably = options.writesDurably ?? false;
     this.site = options.siteOf?.(setup.name) ?? {};
     this.#store = this.#makeStore();
@@ -390,6 +393,7 @@ export class SimulatedHost {
       join: this.#setup.join(),
       clusterId: this.clusterId,
       holdUpgrade: this.holdUpgrade,
+      floor: this.floor,
       plausibleTime: this.plausibleTime,
       directoryCreatedAt: () => this.directoryCreatedAt,
       driveId: () => this.driveId,

@@ -7,7 +7,7 @@ import type { Overview } from "./overview.tsx";
 
 const FINISH = {
   title: "Finish the upgrade?",
-  body: "New features begin, and no node can go back to the old version.",
+  body: "New features begin, and no node can go back to an earlier cluster version.",
   action: "Finish",
   danger: true,
 };

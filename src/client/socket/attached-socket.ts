@@ -107,6 +107,7 @@ class AttachedSocket implements Channel {
     if (prefix === "WRONGPASS" || prefix === "NOAUTH" || prefix === "NOPERM") {
       this.#lose("unauthenticated", line.slice(1));
     } else if (prefix === "LOADING") this.#lose("unreachable", "the node is starting");
+    else if (prefix === "UPGRADEPENDING") this.#lose("upgrade-pending", line.slice(prefix.length + 2));
     else if (command === "AUTH") this.#lose("throttled", line.slice(1));
     else this.#lose("bad-request", `it refused the connection: ${line.slice(1)}`);
   }

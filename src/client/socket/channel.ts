@@ -10,7 +10,7 @@ export interface SocketAddress {
 export interface LinkError {
   readonly code: Extract<
     ErrorCode,
-    "unreachable" | "unauthenticated" | "forbidden" | "throttled" | "bad-request"
+    "unreachable" | "unauthenticated" | "forbidden" | "throttled" | "bad-request" | "upgrade-pending"
   >;
   readonly detail: string;
 }

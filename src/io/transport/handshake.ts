@@ -36,9 +36,12 @@ export interface Welcome extends PeerIdentity {
   readonly heartbeatInterval: Millis;
 }
 
+export const UPGRADE_STEP =
+  "A cluster from before 1.3.0 upgrades through 1.4.0 first, or stops all nodes and starts the new version on each";
+
 /** Reasons for rejecting a peer, worded for the rejected node's log. */
 export const REFUSALS = {
-  version: "it speaks other protocol versions than this node: upgrade the older of the two",
+  version: `it speaks other protocol versions than this node: upgrade the older of the two. ${UPGRADE_STEP}`,
   "not-ready": "it does not belong to a cluster yet",
   "wrong-cluster": "it belongs to another cluster: check the address",
   "wrong-node": "another node listens at this address: check the address",

@@ -17,6 +17,7 @@ import {
   type Hello,
   type Incarnation,
   type Refusal,
+  UPGRADE_STEP,
 } from "./handshake.ts";
 import type { TcpOptions } from "./options.ts";
 import { silenceLimit } from "./peer-link.ts";
@@ -112,7 +113,8 @@ export class IncomingConnection implements ConnectionOwner {
     const refusal =
       judge(hello, identity, options.versions, (node) => this.#host.member(node)) ??
       (this.#host.admits(hello) ? null : "supplanted");
-    if (refusal === "not-ready" || refusal === "wrong-cluster") this.#host.incomingSeeker(hello);
+    // Whatever its version: a founder that has lost its directory must not found a second cluster.
+    if (hello.cluster !== identity?.cluster) this.#host.incomingSeeker(hello);
     if (refusal !== null) return this.#refuse(refusal, hello.node);
     this.#deadline?.cancel();
     this.#deadline = null;
@@ -193,7 +195,7 @@ export class IncomingConnection implements ConnectionOwner {
 
 /** The same refusals as `REFUSALS`, seen from this side. */
 const REFUSED_LOG = {
-  version: "it speaks none of this node's protocol versions",
+  version: `it speaks none of this node's protocol versions. ${UPGRADE_STEP}`,
   "not-ready": "this node does not belong to a cluster yet",
   "wrong-cluster": "it belongs to another cluster",
   "wrong-node": "it looks for another node at this address",

@@ -1,6 +1,6 @@
 /** Options of the TCP transport, and their defaults. */
 import type { Millis } from "../../core/replication/machine.ts";
-import { PEER_VERSION } from "../../core/world.ts";
+import { OLDEST_PEER_VERSION, PEER_VERSION } from "../../core/world.ts";
 
 /** Every limit of the TCP transport. Nodes of one cluster should agree on `maxFrameBytes`. */
 export interface TcpOptions {
@@ -44,7 +44,7 @@ export const DEFAULT_TCP_OPTIONS: TcpOptions = {
   backoffMin: 10,
   backoffMax: 1000,
   closeTimeout: 500,
-  versions: { min: 1, max: PEER_VERSION },
+  versions: { min: OLDEST_PEER_VERSION, max: PEER_VERSION },
 };
 
 /** A connection is given up after this many heartbeat intervals of silence. */

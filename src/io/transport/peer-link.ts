@@ -26,6 +26,7 @@ import {
   encodeHello,
   MAX_HANDSHAKE_BYTES,
   type Incarnation,
+  type Refusal,
   type Welcome,
 } from "./handshake.ts";
 import { SILENT_INTERVALS, type TcpOptions } from "./options.ts";
@@ -71,6 +72,7 @@ export class PeerLink implements ConnectionOwner {
   #silenceLimit: Millis = 0;
   #peerIncarnation: Incarnation = "";
   #version = 0;
+  #refusal: Refusal | null = null;
   /** When the link went down; null while it is up. */
   #troubleSince: Millis | null = null;
   readonly #logged = new Set<string>();
@@ -91,6 +93,10 @@ export class PeerLink implements ConnectionOwner {
   /** The negotiated protocol version; 0 while the link is not up. */
   get version(): number {
     return this.isUp ? this.#version : 0;
+  }
+
+  get speaksOtherVersions(): boolean {
+    return !this.isUp && this.#refusal === "version";
   }
 
   get address(): Address {
@@ -162,7 +168,7 @@ export class PeerLink implements ConnectionOwner {
     if (this.#state === "up") return true; // a ping
     if (kind === KIND.welcome) return this.#welcome(decodeWelcome(body));
     const refusal = decodeRefusal(body);
-    this.#lose(describeRefusal(refusal));
+    this.#lose(describeRefusal(refusal), refusal);
     if (refusal === "supplanted") this.#host.linkSupplanted(this.peer);
     return false;
   }
@@ -224,7 +230,8 @@ export class PeerLink implements ConnectionOwner {
     return true;
   }
 
-  #lose(reason: string): void {
+  #lose(reason: string, refusal: Refusal | null = null): void {
+    this.#refusal = refusal;
     const { clock, random, options } = this.#host;
     const wasUp = this.#state === "up";
     const now = clock.now();

@@ -3,10 +3,11 @@ import type { Socket } from "node:net";
 import { crc32 } from "node:zlib";
 import { afterEach, describe, expect, it } from "vitest";
 import { nodeId } from "../../core/ids.ts";
-import { PEER_VERSION } from "../../core/world.ts";
+import { PEER_VERSION, OLDEST_PEER_VERSION } from "../../core/world.ts";
 import { encodeCall, encodeHello, encodeWelcome, type Hello } from "./handshake.ts";
 import type { TcpOptions } from "./options.ts";
 import { encodeFirstPacket, encodePacket, KIND } from "../../api/socket/packet.ts";
+import { DEFAULT_TCP_OPTIONS } from "./options.ts";
 import { plainTcp } from "./sockets.ts";
 import { type Stranger, type TcpEndpoint, TcpWorld } from "./tcp.testkit.ts";
 import { bytes, CLUSTER, identifyAll, N1, N2, OTHER_CLUSTER, text } from "./transport.testkit.ts";
@@ -40,7 +41,7 @@ const hello = (changes: Partial<Hello> = {}): Uint8Array =>
   encodeFirstPacket(
     KIND.hello,
     encodeHello({
-      versions: { min: 1, max: 1 },
+      versions: DEFAULT_TCP_OPTIONS.versions,
       cluster: CLUSTER,
       node: N2,
       target: N1,
@@ -123,6 +124,22 @@ describe("unknown clients at the port", () => {
     expect(world.log.has("it looks for another node at this address")).toBe(true);
     expect(world.log.has("it is no member of this cluster")).toBe(true);
     expect(world.log.has("none of this node's protocol versions")).toBe(true);
+  });
+
+  it("learn the step if they are older than 1.3.0, in both directions", async () => {
+    world = new TcpWorld(FAST);
+    const old = await world.listen(undefined, { versions: { min: 1, max: OLDEST_PEER_VERSION - 1 } });
+    const node = await world.listen();
+    const peers = new Map([
+      [N1, node.address],
+      [N2, old.address],
+    ]);
+    node.transport.identify({ cluster: CLUSTER, node: N1 }, peers);
+    old.transport.identify({ cluster: CLUSTER, node: N2 }, peers);
+    await world.until(() => node.transport.speaksOtherVersions!(N2) && world.log.has("through 1.4.0 first"));
+    expect([...node.seen.events, ...old.seen.events]).toEqual([]);
+    await new Promise<void>((closed) => old.transport.close(closed));
+    await world.until(() => !node.transport.speaksOtherVersions!(N2));
   });
 
   it("fill one line of the log, not thousands", async () => {
@@ -219,7 +236,7 @@ describe("the address of a peer", () => {
 
   it("may answer as a node that was not asked for", async () => {
     const welcome = encodeWelcome({
-      version: 1,
+      version: PEER_VERSION,
       cluster: CLUSTER,
       node: nodeId(5),
       incarnation: "",
@@ -292,7 +309,7 @@ describe("a peer that falls silent", () => {
   ): Promise<{ node: TcpEndpoint; incoming: Stranger }> {
     world = new TcpWorld({ ...FAST, ...options });
     const welcome = encodeWelcome({
-      version: 1,
+      version: PEER_VERSION,
       cluster: CLUSTER,
       node: N2,
       incarnation: "stranger",
@@ -447,7 +464,7 @@ describe("a pair of nodes", () => {
   it("stays up if the incoming connection breaks before the outgoing one is confirmed", async () => {
     world = new TcpWorld({ ...FAST, heartbeatInterval: 5000 });
     const welcome = encodeWelcome({
-      version: 1,
+      version: PEER_VERSION,
       cluster: CLUSTER,
       node: N2,
       incarnation: "stranger",
@@ -470,7 +487,7 @@ describe("a pair of nodes", () => {
   it("learns that a peer was restarted although its old connection looks well", async () => {
     world = new TcpWorld({ ...FAST, heartbeatInterval: 5000 });
     const welcome = encodeWelcome({
-      version: 1,
+      version: PEER_VERSION,
       cluster: CLUSTER,
       node: N2,
       incarnation: "first life",
@@ -571,7 +588,7 @@ describe("a caller", () => {
   it("that stays connected is disconnected after its own timeout", async () => {
     const node = await lonely();
     const caller = await world.stranger(node.address);
-    const call = encodeCall({ versions: { min: 1, max: 1 }, timeout: 60, request: bytes("?") });
+    const call = encodeCall({ versions: DEFAULT_TCP_OPTIONS.versions, timeout: 60, request: bytes("?") });
     caller.socket.write(encodeFirstPacket(KIND.call, call));
     await world.until(() => caller.closed);
     expect(caller.received).toHaveLength(0);
@@ -580,7 +597,7 @@ describe("a caller", () => {
   it("that sends a second request on one connection is disconnected", async () => {
     const node = await lonely();
     const caller = await world.stranger(node.address);
-    const call = encodeCall({ versions: { min: 1, max: 1 }, timeout: 5000, request: bytes("?") });
+    const call = encodeCall({ versions: DEFAULT_TCP_OPTIONS.versions, timeout: 5000, request: bytes("?") });
     caller.socket.write(encodeFirstPacket(KIND.call, call));
     caller.socket.write(encodePacket(KIND.call, call));
     await world.until(() => caller.closed);
@@ -616,7 +633,7 @@ describe("closing", () => {
   async function sendingToStalledPeer(): Promise<TcpEndpoint> {
     world = new TcpWorld({ ...FAST, heartbeatInterval: RARE_HEARTBEAT_MS });
     const welcome = encodeWelcome({
-      version: 1,
+      version: PEER_VERSION,
       cluster: CLUSTER,
       node: N2,
       incarnation: "",

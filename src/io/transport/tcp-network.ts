@@ -137,6 +137,10 @@ export class TcpTransport
     return this.links.get(peer)?.version ?? 0;
   }
 
+  speaksOtherVersions(peer: NodeId): boolean {
+    return this.links.get(peer)?.speaksOtherVersions ?? false;
+  }
+
   call(
     to: Address,
     request: Uint8Array,

@@ -5,6 +5,7 @@ import { encodeFirstPacket, KIND } from "../../api/socket/packet.ts";
 import { identityOf, TestAuthority } from "../../cli/admin/certs/certs.testkit.ts";
 import { nodeId } from "../../core/ids.ts";
 import { encodeCall } from "./handshake.ts";
+import { DEFAULT_TCP_OPTIONS } from "./options.ts";
 import { type TcpEndpoint, TcpWorld } from "./tcp.testkit.ts";
 import { type TlsMaterial, tlsSockets } from "./tls-sockets.ts";
 
@@ -53,7 +54,7 @@ function intrude(options: ConnectionOptions): Promise<number> {
 /** As a node would ask. */
 const QUESTION = encodeFirstPacket(
   KIND.call,
-  encodeCall({ versions: { min: 1, max: 1 }, timeout: 3000, request: Buffer.from("who are you?") }),
+  encodeCall({ versions: DEFAULT_TCP_OPTIONS.versions, timeout: 3000, request: Buffer.from("who are you?") }),
 );
 
 test("nodes of one authority talk, large frames included", async () => {

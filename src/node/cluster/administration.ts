@@ -10,6 +10,7 @@ import type { TimeAlone } from "../../core/replication/ordered.ts";
 import { isExternal } from "../../core/replication/replications.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Gone } from "../../core/gone.ts";
+import { BELOW_FLOOR_TEXT, isAllowedBelowFloor } from "../catalog/floor.ts";
 import { encodeCatalogCommand } from "../replicas/catalog-applier.ts";
 import type { CatalogCommand } from "../catalog/command-types.ts";
 import { withShardsOf } from "../catalog/commands.ts";
@@ -378,6 +379,8 @@ export class Administration {
 
   /** One command of the catalog, through the system group's leader. */
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
+    if (this.#node.isBelowFloor() && !isAllowedBelowFloor(command))
+      return done(failed("no-leader", BELOW_FLOOR_TEXT));
     const { catalog } = this.#node.table();
     // Checked by the asking node, because an older leader would log the command unchecked.
     const requirement = requirementOf(catalog, command);

@@ -109,7 +109,7 @@ export class Controller {
     const catalog = this.#node.table().catalog;
     this.#leaderships.begin();
     this.#rebalancer.reconcile();
-    this.#splitter.tick();
+    if (!this.#node.isBelowFloor()) this.#splitter.tick();
     for (const replica of this.#due(catalog)) {
       if (replica.membersBy === "acceptors") {
         this.#reportNumber(catalog, replica.group, replica.commandNumber);

@@ -19,6 +19,7 @@ export const placesShards = (command: CatalogCommand): boolean =>
  */
 export function recordDownNodes(node: NodeContext, done: (isRecorded: boolean) => void): void {
   const { table, inquiries, isUp, logger } = node;
+  // Removals also run below the floor, where an earlier release may have to read the catalog again.
   if (table().clusterVersion < SINCE.downNodes) return done(true);
   const asked = table().catalog.nodes.map(({ id }) => id);
   return askEach<NodeId, CatalogProgress>(

@@ -18,6 +18,7 @@
 import { jsonOrNull } from "../../core/caught.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import type { Address, PeerIdentity } from "../../core/world.ts";
+import { UPGRADE_STEP } from "../../io/transport/handshake.ts";
 import { joiningAddresses } from "../catalog/hold.ts";
 import type { CatalogNode, NodeAddresses } from "../catalog/state.ts";
 import { askEach } from "../network/peers/questions.ts";
@@ -362,7 +363,10 @@ export class Formation {
     };
     this.askMembers(distinct(known), hear, () => {
       if (members.length > 0) return this.#tryEnter(members, again);
-      this.#context.waitingFor(`a member of cluster ${clusterId}, which the option clusterId names`);
+      const problem = known.map((address) => this.#lastingProblem(address)).find(Boolean) ?? "";
+      this.#context.waitingFor(
+        `a member of cluster ${clusterId}, which the option clusterId names${problem}`,
+      );
       again();
     });
   }
@@ -414,9 +418,7 @@ export class Formation {
         again,
       );
     } else if (silent.length > 0) {
-      const missing = silent.map(
-        ({ name, peer }) => `${name} (${text(peer)}${this.#certificateProblem(peer)})`,
-      );
+      const missing = silent.map(({ name, peer }) => `${name} (${text(peer)}${this.#lastingProblem(peer)})`);
       this.#context.waitingFor(`${missing.join(", ")} to answer, to found the cluster together`);
       again();
     } else if (differing !== undefined) {
@@ -433,7 +435,7 @@ export class Formation {
     this.#call<KnownMembers | Refused>(by, { type: "members" }, (answer) => {
       if (answer === null || !("members" in answer)) {
         this.#context.waitingFor(
-          `${text(by)}, which looks here for a member of its cluster, to say for whom`,
+          `${text(by)}, which looks here for a member of its cluster, to say for whom${this.#lastingProblem(by)}`,
         );
         again();
       } else if (answer.members.some(({ id, name }) => id === member.node && name === this.#options.name)) {
@@ -470,7 +472,7 @@ export class Formation {
     const { name, instance } = this.#identity;
     const waitForFounder = (): void => {
       this.#context.waitingFor(
-        `${founder.name} (${text(founder.peer)}${this.#certificateProblem(founder.peer)}) to found the cluster`,
+        `${founder.name} (${text(founder.peer)}${this.#lastingProblem(founder.peer)}) to found the cluster`,
       );
       again();
     };
@@ -578,10 +580,10 @@ export class Formation {
     });
   }
 
-  /** Only TLS failures are shown: unlike a node that has not started yet, they need the operator. */
-  #certificateProblem(address: Address): string {
+  /** Only failures of TLS and of versions are shown: unlike a node that has not started yet, they need the operator. */
+  #lastingProblem(address: Address): string {
     const failure = this.#failures.get(text(address)) ?? "";
-    return /certificate|TLS/.test(failure) ? `: ${failure}` : "";
+    return /certificate|TLS/.test(failure) || failure.includes(UPGRADE_STEP) ? `: ${failure}` : "";
   }
 }
 

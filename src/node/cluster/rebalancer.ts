@@ -6,7 +6,8 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { majorityOf } from "../../core/replication/in-sync.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { SINCE } from "../../core/versions.ts";
-import type { PlacementCommand } from "../catalog/placement-commands.ts";
+import type { CatalogCommand } from "../catalog/command-types.ts";
+import { withoutLostHolders } from "../catalog/placement-commands.ts";
 import { askForSamePlan, holdersOf, plan, sameHolders, type Targets } from "../catalog/planner/planner.ts";
 import { sizesToRecord } from "../catalog/planner/sizes.ts";
 import { arrivalsOf, nextSteps, replicaCounts } from "../catalog/planner/steps.ts";
@@ -80,11 +81,7 @@ export class Rebalancer {
     // Not the desired voters, of which some may have died before they got their vote.
     const voters = replicas.ordered(SYSTEM_GROUP)?.configuration.voters ?? [];
     // A quiesced leader does not notice that it is cut off, and must not take the others for dead.
-    if (
-      !leadsSystemGroup() ||
-      !isPlanned(catalog) ||
-      voters.filter(isUp).length < majorityOf(voters.length)
-    ) {
+    if (!leadsSystemGroup() || voters.filter(isUp).length < majorityOf(voters.length)) {
       this.#absences.clear();
       this.#downUnremoved.clear();
       this.#disks.clear();
@@ -92,11 +89,28 @@ export class Rebalancer {
       this.#plan = null;
       return;
     }
+    if (!isPlanned(catalog)) return this.#releaseLostHolders(catalog);
     const misjudged = catalog.nodes.filter((node) => this.#isLost(node) !== (node.lost === true));
     this.#reconcileDownMarks(catalog);
     if (this.#isProposing) return;
     if (misjudged[0] === undefined) this.#advance(catalog);
     else this.#report(misjudged[0]);
+  }
+
+  /**
+   * A catalog from before the planner knows no lost nodes, and waits for a removed one to hand over its merging
+   * shards. One that is gone for good would keep the cluster below the floor.
+   */
+  #releaseLostHolders(catalog: Catalog): void {
+    const gone = catalog.nodes.filter((node) => this.#isLost(node) && node.leaving);
+    const { groups } = withoutLostHolders({
+      ...catalog,
+      nodes: gone.map((node) => ({ ...node, lost: true })),
+    });
+    const at = groups.findIndex((group, each) => group !== catalog.groups[each]);
+    if (at < 0 || this.#isProposing) return;
+    const node = catalog.groups[at]!.settled.find((id) => !groups[at]!.settled.includes(id))!;
+    this.#propose({ type: "group-held", group: groups[at]!.id, node, held: false });
   }
 
   #reconcileDownMarks({ nodes }: Catalog): void {
@@ -157,6 +171,7 @@ export class Rebalancer {
     const targets = this.#targets(catalog);
     if (this.#reportsRoom(catalog, targets.size + arrivals.size > 0)) return;
     if (targets.size === 0 && !catalog.sizes && !this.#surveys.hasPressure) return;
+    // Removals also run below the floor, where an earlier release may have to read the catalog again.
     const knowsSizes = table().clusterVersion >= SINCE.sizes;
     if ((knowsSizes && !this.#hasCurrentSizes(catalog, targets)) || targets.size === 0) return;
     const hasReported = (node: NodeId): boolean => this.#sized?.survey.reported.has(node) ?? true;
@@ -234,7 +249,7 @@ export class Rebalancer {
   }
 
   /** A failure needs no handling: the next pass finds the same work, unless the command took effect. */
-  #propose(command: PlacementCommand): void {
+  #propose(command: CatalogCommand): void {
     this.#isProposing = true;
     this.#node.change(command, () => (this.#isProposing = false));
   }

@@ -38,9 +38,11 @@ export class Announcer {
   /** Steps 1 and 2 of `node/catalog/upgrade.ts`. */
   commitToVersion(running: Running): void {
     const peerVersion = committedVersion(running.context.options.addresses);
-    if (committedVersion(this.#state.identity) >= peerVersion || !this.#mayNote) return;
-    if (running !== this.#state.running) return;
-    if (!running.administration.upgrades.prepareCommit(() => this.commitToVersion(running))) return;
+    if (running !== this.#state.running || !this.#mayNote) return;
+    const { upgrades } = running.administration;
+    const again = (): void => this.commitToVersion(running);
+    upgrades.endHoldBelowFloor(again);
+    if (committedVersion(this.#state.identity) >= peerVersion || !upgrades.prepareCommit(again)) return;
     this.#isNoting = true;
     this.#note({ peerVersion }, () => {
       this.#isNoting = false;

@@ -2,16 +2,18 @@
  * How a node starts, starts anew after damage, and stops.
  *
  * Start: directory -> peers can call -> identity (found or join a cluster) -> log and store recovered ->
- * replicas -> catalog current -> ready. Each step says what it waits for.
+ * replicas -> catalog current -> cluster version at the floor -> ready.
+ * Each step says what it waits for.
  */
 import { untilNextPeriod } from "../../core/algorithms/periods.ts";
 import { InvariantError } from "../../core/assert.ts";
 import { CodecError } from "../../core/bytes.ts";
 import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import type { Millis } from "../../core/replication/machine.ts";
 import { plural } from "../../core/text/plural.ts";
-import { SINCE } from "../../core/versions.ts";
 import { type Address, DiskError, type PeerIdentity, type World } from "../../core/world.ts";
 import { checkIdentity } from "../../io/storage/identity.ts";
+import { floorOf, floorWaitOf } from "../catalog/floor.ts";
 import { KnownUsers } from "../catalog/known-users.ts";
 import { RoutingTable } from "../catalog/routing-table.ts";
 import { type Catalog, committedVersion } from "../catalog/state.ts";
@@ -63,7 +65,10 @@ export class Lifecycle {
   #cancelCheck: (() => void) | null = null;
   /** A peer has told the running node that its directory is an old copy. */
   #isRolledBack = false;
+  /** The catalog is current, and every shard that this node knows of can be served. */
+  #hasCaughtUp = false;
   #ready = false;
+  #runningSince: Millis = 0;
   #leaderlessSweeps = 0;
   #reopenedAt = -Infinity;
 
@@ -211,8 +216,7 @@ export class Lifecycle {
       close();
     };
     if (this.#state.closing) return close();
-    const hasPast = identity.served === true || directory.isRolledBack;
-    if (!hasPast || committedVersion(options.addresses) < SINCE.marks) return run();
+    if (identity.served !== true && !directory.isRolledBack) return run();
     const check = new RollbackCheck(this.#startup, this.formation, options, directory, { run, heal, end });
     this.#cancelCheck = () => {
       check.cancel();
@@ -256,6 +260,7 @@ export class Lifecycle {
   #run(identity: EstablishedIdentity, storage: OpenStorage, marks: Marks): void {
     const running = new Running(this.#runningHost(identity), identity, storage, marks);
     this.#state.running = running;
+    this.#runningSince = this.#world.clock.now();
     this.#closedKeys.forget();
     this.#faults.onOpened();
     this.formation.tellHoldings = (...question) => tellHoldings(this.#state, ...question);
@@ -277,7 +282,7 @@ export class Lifecycle {
     }
     this.#parts.requests.deadlines.start();
     this.#sweep(running);
-    this.#waitFor("a majority of the system group");
+    this.#waitFor(this.#state.floorWait?.reason ?? "a majority of the system group");
     this.#reorderViews(running, marks);
   }
 
@@ -344,23 +349,45 @@ export class Lifecycle {
     });
   }
 
-  /** Ready: the catalog is current, and every shard that this node knows of can be served. */
+  /** Also the reason for which the node waits, as long as it has one. */
+  #noteFloorWait(): void {
+    const { running, table, identity, catalogCurrent, floorWait: before } = this.#state;
+    if (running === null) return;
+    const { options, transport } = this.#parts;
+    const { catalog } = table;
+    // A catalog that is still being replayed may be an early one of a cluster that has long been upgraded.
+    const isKnown = catalogCurrent ? catalog.version > 0 : committedVersion(identity) < floorOf(options);
+    const members = catalog.version > 0 ? catalog.nodes : identity.members;
+    this.#state.floorWait =
+      isKnown && running.context.isBelowFloor()
+        ? floorWaitOf(
+            members.filter(({ id }) => id !== identity.node),
+            transport,
+            this.#world.clock.now() - this.#runningSince,
+          )
+        : null;
+    if (this.#state.floorWait !== null) this.#waitFor(this.#state.floorWait.reason);
+    else if (before !== null && !catalogCurrent) this.#waitFor("a majority of the system group");
+  }
+
   #checkReady(): void {
     if (this.#ready || !this.#state.catalogCurrent || this.#state.closing || this.#state.running === null)
       return;
     const { catalog } = this.#state.table;
     const leaderless = catalog.groups.filter((group) => this.#state.running?.replicas.isWaiting(group.id));
-    if (catalog.keyspaces.length > 0 && leaderless.length === 0) {
+    this.#hasCaughtUp = catalog.keyspaces.length > 0 && leaderless.length === 0;
+    if (this.#hasCaughtUp && this.#state.floorWait === null) {
       this.#ready = true;
       this.#state.waiting = null;
       for (const callback of this.#readyCallbacks.splice(0)) callback();
       return;
     }
-    this.#waitFor(
-      catalog.keyspaces.length === 0
-        ? "the system group's leader to create the default keyspace"
-        : `${leaderless.length} of ${plural(catalog.groups.length, "shard")} to elect a leader or to catch up`,
-    );
+    if (this.#state.floorWait === null)
+      this.#waitFor(
+        catalog.keyspaces.length === 0
+          ? "the system group's leader to create the default keyspace"
+          : `${leaderless.length} of ${plural(catalog.groups.length, "shard")} to elect a leader or to catch up`,
+      );
     this.#world.clock.setTimer(CURRENT_RETRY_MS, () => this.#checkReady());
   }
 
@@ -380,6 +407,7 @@ export class Lifecycle {
     this.users.follow(catalog);
     const running = this.#state.running;
     if (running === null) return;
+    this.#noteFloorWait();
     running.onCatalog(catalog);
     // Deliver every catalog state in order, so that no view is skipped.
     if (catalog.channels.epoch > 0)
@@ -414,6 +442,7 @@ export class Lifecycle {
     if (this.#state.running === null) return;
     this.#fencing.onPeerUp();
     this.#closedKeys.onPeerUp(peer);
+    this.#noteFloorWait();
     this.#state.running.onPeerUp(peer);
     this.#announcer.commitToVersion(this.#state.running);
   }
@@ -458,7 +487,9 @@ export class Lifecycle {
       return;
     }
     this.#state.running = null;
+    this.#hasCaughtUp = false;
     this.#ready = false;
+    this.#state.floorWait = null;
     this.#state.catalogCurrent = false;
     running.stop();
     const ended = this.#delayClose();
@@ -475,7 +506,7 @@ export class Lifecycle {
   #finishHealing(running: Running): void {
     const { replicas } = running;
     const self = running.identity.node;
-    if (!this.#ready || this.#state.identity.damaged === undefined) return;
+    if (!this.#hasCaughtUp || this.#state.identity.damaged === undefined) return;
     const { groups, systemVoters } = this.#state.table.catalog;
     const isBack =
       groups.every((group) => !group.replicas.includes(self) || group.settled.includes(self)) &&
@@ -497,6 +528,7 @@ export class Lifecycle {
       this.#reopenStorage(identity);
       return;
     }
+    this.#noteFloorWait();
     running.sweep();
     // Keeps the duration of an obstacle current, also while nobody asks for the status.
     this.#report.obstacle();

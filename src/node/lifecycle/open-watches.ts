@@ -6,6 +6,7 @@ import { hasGrownRanges } from "../../core/placement/layout.ts";
 import type { World } from "../../core/world.ts";
 import type { History } from "../../data/engine/state/history.ts";
 import type { CatalogReader } from "../api.ts";
+import { floorRefusal } from "../catalog/floor.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import type { NodeOptions } from "../options.ts";
 import { shardStateOf } from "../replicas/shard-applier.ts";
@@ -51,6 +52,10 @@ function reshardedTo({ table, running }: Readonly<NodeState>, group: GroupId): n
 
 function refusesWatches(state: Readonly<NodeState>): WatchRefusal | null {
   if (state.closing) return { error: "closing", detail: "" };
+  if (state.floorWait !== null) {
+    const [error, detail] = floorRefusal(state.floorWait);
+    return { error, detail };
+  }
   if (state.running !== null && state.catalogCurrent) return null;
   return { error: "no-leader", detail: `The node is starting: waiting for ${state.waiting?.reason}.` };
 }

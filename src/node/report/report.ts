@@ -102,7 +102,12 @@ export class Report {
     const isHeldUp = storageProblem !== null || needsRoom || running?.persister.full === true;
     if (waiting !== null && (!isHeldUp || isDamaged)) {
       const { reason, since } = waiting;
-      return { problem: isDamaged ? "damaged" : "starting", reason, milliseconds: Math.round(now - since) };
+      const isPending = this.#state.floorWait?.isLasting === true;
+      return {
+        problem: isDamaged ? "damaged" : isPending ? "upgrade-pending" : "starting",
+        reason,
+        milliseconds: Math.round(now - since),
+      };
     }
     const nobody = this.#parts.options.needsUsers === true && table.catalog.users.length === 0;
     const found =

@@ -124,7 +124,13 @@ export function waitingFor(obstacle: Obstacle | null): NodeStatus["waiting"] {
 }
 
 /** Transient problems, which are reported as something that the node waits for. */
-const PASSING: ReadonlySet<Obstacle["problem"]> = new Set(["starting", "damaged", "no-leader", "no-users"]);
+const PASSING: ReadonlySet<Obstacle["problem"]> = new Set([
+  "starting",
+  "upgrade-pending",
+  "damaged",
+  "no-leader",
+  "no-users",
+]);
 
 export const describeReplicas = (table: RoutingTable, replicas: Iterable<Replica>): ReplicaStatus[] =>
   Array.from(replicas, (replica) => {

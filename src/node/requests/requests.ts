@@ -25,6 +25,7 @@ import type { Operation } from "../../data/engine/log/batch.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
+import { floorRefusal } from "../catalog/floor.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import type { NodeContext } from "../context.ts";
 import { RangeRouting, type RoutingHost } from "../moving/ranges/routing.ts";
@@ -422,12 +423,19 @@ export class Requests extends Submitter {
     return quarantine === undefined ? refuseMalformed(call) : quarantine.check(call);
   }
 
+  refuseBelowFloor(): Failure | null {
+    const { floorWait } = this.#state;
+    // The reason names the step, so no hint follows.
+    return floorWait === null ? null : failureReply(...floorRefusal(floorWait), "");
+  }
+
   #refuse(): Failure | null {
     if (this.#state.closing) return failureReply("closing");
     // No leader will ever be elected, so fail without waiting.
     const { unrecoverable } = this.#state;
     if (unrecoverable !== null) return failureReply("no-leader", unrecoverable);
     if (this.#state.running === null) return this.#starting();
+    if (this.#state.floorWait !== null) return this.refuseBelowFloor();
     if (this.inFlight + this.ranges.waiting >= this.#maxInFlight) {
       this.counters.overloaded++;
       return failureReply(

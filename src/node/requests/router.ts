@@ -17,6 +17,7 @@ import { type Operation, opensSession, withSerial } from "../../data/engine/log/
 import { refusalOf } from "../../data/merging/index.ts";
 import { soleKeyOf } from "../../data/shard/per-key/refusals.ts";
 import { deleteWhere, type Gone } from "../../core/gone.ts";
+import { BELOW_FLOOR_TEXT } from "../catalog/floor.ts";
 import { servingHolders } from "../catalog/quorums.ts";
 import { whyRestoreRefuses } from "../catalog/restoring.ts";
 import type { ShortShards } from "../catalog/short-shards.ts";
@@ -208,6 +209,12 @@ export class Router {
   submit(request: Request): void {
     if (request.settled || this.#parts.quarantine.refuses(request)) return;
     const { group, write, forwarded } = request;
+    if (this.#node.isBelowFloor()) {
+      // Clients were refused earlier. This is the node's own work, or comes from a node that serves already.
+      if (forwarded) request.fail("not-leader", BELOW_FLOOR_TEXT);
+      else this.#park(request, BELOW_FLOOR_TEXT);
+      return;
+    }
     const closed = whyRestoreRefuses(this.#node.table().closed, group, request.operation);
     if (closed !== null) {
       // A code after which clients of every version try again.

@@ -13,6 +13,7 @@ import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/
 import { heldSentence } from "../../data/engine/transactions/holds.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
+import type { FloorWait } from "../catalog/floor.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import { WritePause } from "./write-pause.ts";
 import type { NodeContext } from "../context.ts";
@@ -40,6 +41,7 @@ import { whyUnanswered } from "./unanswered.ts";
 export interface State {
   readonly table: RoutingTable;
   readonly catalogCurrent: boolean;
+  readonly floorWait: FloorWait | null;
   readonly closing: boolean;
   readonly waiting: { readonly reason: string } | null;
   readonly unrecoverable: string | null;
@@ -344,7 +346,8 @@ export class Submitter {
     wanted: Pick<RequestSpec, "group" | "operation" | "quorum">,
     done: (reply: Reply | null) => void,
   ): void {
-    if (this.#state.closing || this.pause.holds(wanted.group)) {
+    const { closing, running } = this.#state;
+    if (closing || running?.context.isBelowFloor() === true || this.pause.holds(wanted.group)) {
       done(null);
       return;
     }

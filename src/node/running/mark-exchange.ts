@@ -1,7 +1,6 @@
 /** Writes a running node's marks to its log, and exchanges them with its peers (rollback/SPEC.md). */
 import { type NodeId, SYSTEM_GROUP, writeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { NodeContext } from "../context.ts";
 import { encodeJsonFrame } from "../network/peers/frames.ts";
 import type { Persister } from "../replicas/hosting/persister.ts";
@@ -47,8 +46,8 @@ export class MarkExchange {
   }
 
   onCatalog(): void {
-    const { catalog, clusterVersion } = this.#node.table();
-    this.#isEnabled = clusterVersion >= SINCE.marks && catalog.nodes.length > 1;
+    const { catalog } = this.#node.table();
+    this.#isEnabled = !this.#node.isBelowFloor() && catalog.nodes.length > 1;
     for (const [peer] of this.#marks.peers)
       if (peer < catalog.nextNode && !catalog.nodes.some(({ id }) => id === peer)) {
         this.#marks.forget(peer);
@@ -166,7 +165,6 @@ export class MarkExchange {
 
   #send(to: NodeId, marks: readonly (Mark | null | undefined)[]): void {
     const known = marks.filter(Boolean);
-    if (known.length > 0 && this.#node.transport.versionOf(to) >= SINCE.marks)
-      this.#node.send(to, encodeJsonFrame("marks", known));
+    if (known.length > 0) this.#node.send(to, encodeJsonFrame("marks", known));
   }
 }

@@ -1,5 +1,6 @@
 /** The state that changes as a node starts, heals and stops. `lifecycle/` writes it; all others only read. */
 import type { OtherCluster } from "../../api/status.ts";
+import type { FloorWait } from "../catalog/floor.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import type { Identity } from "../cluster/identity.ts";
 import type { Running } from "./running.ts";
@@ -14,6 +15,8 @@ export interface NodeState {
   catalogCurrent: boolean;
   /** Why the node is not ready yet, and since when. */
   waiting: { readonly reason: string; readonly since: number } | null;
+  /** Set while the cluster is known to be below the floor (`catalog/floor.ts`). Clients are refused with it. */
+  floorWait: FloorWait | null;
   closing: boolean;
   /** A description of the storage's fault; null if none is known. */
   storageProblem: string | null;

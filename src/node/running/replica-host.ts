@@ -4,7 +4,6 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { databaseOfKeyspace } from "../../core/keys/databases.ts";
 import type { Committed } from "../../core/replication/machine.ts";
 import type { OrderedVocabulary } from "../../core/replication/ordered.ts";
-import { SINCE } from "../../core/versions.ts";
 import { type Clock, DiskError } from "../../core/world.ts";
 import type { HistoryLimits } from "../../data/engine/state/history.ts";
 import { internalCallOf } from "../../data/shard/internal-call.ts";
@@ -81,6 +80,7 @@ interface Parts extends RunningHost {
   readonly persister: Persister;
   readonly elections: Elections;
   readonly roundTrips: PeerRoundTrips;
+  readonly isBelowFloor: () => boolean;
   readonly above: ReplicaCallbacks;
 }
 
@@ -102,8 +102,8 @@ export function openReplicas(parts: Parts): ReplicaSet {
     roundTrip: (nodes) => parts.roundTrips.to(nodes),
     farthestRoundTrip: () => parts.roundTrips.farthest,
     leaseMargin: (group) => {
-      // Older nodes neither answer a request for a promise, nor read the record of one.
-      if (table().clusterVersion < SINCE.leaseMargins) return null;
+      // An earlier release may not read the record of a promise.
+      if (parts.isBelowFloor()) return null;
       if (group !== SYSTEM_GROUP) return 0;
       const viewed = table().catalog.groups.filter(({ view }) => view !== undefined);
       const lag = parts.loads.lastingLag(clock.now(), (node) =>
@@ -162,11 +162,10 @@ export function openReplicas(parts: Parts): ReplicaSet {
       replicas.onRetired(replica);
     },
     expire: (replica: MergingReplica, done) => {
-      const words = table().clusterVersion >= SINCE.stableTombstones ? [replica.stableAt] : [];
-      const operation = { kind: "command", ...internalCallOf(".expire", words) } as const;
+      const operation = { kind: "command", ...internalCallOf(".expire", [replica.stableAt]) } as const;
       // The replicas of a shadow have to become equal, whatever their clocks show.
       // And a clock that nobody has confirmed yet must not delete keys on all replicas.
-      if (table().isShadow(replica.group) || !parts.clusterClock.isConfirmed)
+      if (table().isShadow(replica.group) || !parts.clusterClock.isConfirmed || parts.isBelowFloor())
         clock.setTimer(SHADOW_EXPIRY_MS, done);
       else requests.internalWrite(replica, { group: replica.group, operation, quorum: 1 }, done);
     },
@@ -216,9 +215,8 @@ function createApplier(parts: Parts, replicas: ReplicaSet, group: GroupId, recor
   return new ShardApplier(records, {
     clock: world.clock,
     isLeader: () => replicas.ordered(group)?.isReady ?? false,
-    mayRewind: () => parts.clusterClock.isAgreed && parts.table().clusterVersion >= SINCE.rewinding,
-    doubtsClock: () =>
-      parts.clusterClock.awaitsConfirmation && parts.table().clusterVersion >= SINCE.rewinding,
+    mayRewind: () => parts.clusterClock.isAgreed,
+    doubtsClock: () => parts.clusterClock.awaitsConfirmation,
     onRewound: (milliseconds) =>
       world.log.warn(
         { group, title: parts.table().titleOf(group), milliseconds },

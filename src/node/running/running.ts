@@ -13,6 +13,7 @@ import type { Failure } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
 import type { Gone } from "../../core/gone.ts";
+import { floorOf } from "../catalog/floor.ts";
 import type { CatalogApplier } from "../replicas/catalog-applier.ts";
 import { type Catalog, committedVersion } from "../catalog/state.ts";
 import { refuseUnsupported, requiredVersionOf } from "../catalog/upgrade.ts";
@@ -149,6 +150,8 @@ export class Running {
       send: (to, message) => void loop.send(to, encodeJsonFrame("echo", message)),
       onChange: () => this.#followRoundTrips(),
     });
+    const floor = floorOf(options);
+    const isBelowFloor = (): boolean => table().clusterVersion < floor;
     const above = this.#replicaCallbacks();
     const replicas = openReplicas({
       ...host,
@@ -158,6 +161,7 @@ export class Running {
       persister,
       elections,
       roundTrips,
+      isBelowFloor,
       above,
     });
     const node: NodeContext = {
@@ -172,6 +176,7 @@ export class Running {
       inquiries,
       roundTrips,
       table,
+      isBelowFloor,
       room: () => this.copies,
       isUp: (id) => id === self || transport.isUp(id),
       versionOf: (id) => (id === self ? Infinity : transport.versionOf(id)),
@@ -304,8 +309,7 @@ export class Running {
         this.router.onLeaderChange(group);
         if (group === SYSTEM_GROUP) {
           this.#views.onSystemLeader();
-          this.#ranges.reconcile();
-          this.#handovers.reconcile();
+          this.#moveKeys();
         }
         this.#migrations.wake();
       },
@@ -509,11 +513,16 @@ export class Running {
     this.router.retryParked();
     this.#host.requests.ranges.retry();
     this.#host.prefixes.retry();
-    this.#ranges.reconcile();
-    // This catalog may have completed the upgrade that allows setting log times back, or changed a size limit.
+    // This catalog may have changed a size limit.
     this.#maintainShards();
+    this.#moveKeys();
+    if (!this.context.isBelowFloor()) this.#migrations.follow();
+  }
+
+  #moveKeys(): void {
+    if (this.context.isBelowFloor()) return;
+    this.#ranges.reconcile();
     this.#handovers.reconcile();
-    this.#migrations.follow();
   }
 
   /** Rewrites the state of the groups that keep the log's oldest segments from being freed. */
@@ -586,11 +595,11 @@ export class Running {
 
   #upgradeStore(): void {
     // A member's version is in the catalog only after older versions refuse its directory.
-    const { clusterVersion } = this.context.table();
-    if (clusterVersion >= SINCE.recordChecksums) this.storage.state.addChecksums(() => !this.space.isFull);
-    if (clusterVersion >= SINCE.sharedValueFiles) this.storage.state.shareFiles(() => this.space.room);
-    if (clusterVersion >= SINCE.compressedValues && this.context.options.limits.compressionTables)
-      this.storage.state.compressValues();
+    if (this.context.isBelowFloor()) return;
+    const { state } = this.storage;
+    state.addChecksums(() => !this.space.isFull);
+    state.shareFiles(() => this.space.room);
+    if (this.context.options.limits.compressionTables) state.compressValues();
   }
 
   #measureRoundTrips(): void {
@@ -615,6 +624,7 @@ export class Running {
   }
 
   compareReplicas(): void {
+    if (this.context.isBelowFloor()) return;
     const compareEvery = settingAt(this.context, "integrity.compareEvery");
     const compareLoad = settingAt(this.context, "integrity.compareLoad");
     this.#comparisons.tick(this.replicas.all(), compareEvery, compareLoad / 100);

@@ -8,6 +8,7 @@ import type { FastifyInstance } from "fastify";
 import { type WebSocket, WebSocketServer } from "ws";
 import type { FrameStreamOwner } from "../../api/socket/frame-stream.ts";
 import { CLOSE_CODES, loginOf, WEB_PATH, WEB_PROTOCOL } from "../../api/wire/web.ts";
+import { Failure } from "../../core/reply.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
@@ -96,6 +97,8 @@ export function serveWebClients(
     // Meanwhile, incoming data stays in the kernel's buffer.
     socket.pause();
     const principal = await admit(request, address);
+    if (node.upgradePending instanceof Failure)
+      throw new Refusal("upgrade-pending", "The node waits for an upgrade: `kvorum status` names the step.");
     const quota = security.quotaOf(principal);
     if ((await quota?.logIn(request.socket)) === false) throw new Refusal("throttled", TOO_MANY_CONNECTIONS);
     if (socket.readyState !== socket.OPEN) return;

@@ -56,11 +56,12 @@ export function defineUpgrade(parent: Command, context: CliContext): void {
       show((await reach([url])).upgrade, flags);
     },
   );
-  sub("finish", "End the hold: new features begin, and no node can go back.").action(
-    async (flags: ReportFlags) => {
-      const { url } = await reach(nodeUrls(flags.url, context.env));
-      await administer(url, { type: "upgrade-finish" });
-      show(await untilFinished(url), flags);
-    },
-  );
+  sub(
+    "finish",
+    "End the hold: new features begin, and no node can go back to an earlier cluster version.",
+  ).action(async (flags: ReportFlags) => {
+    const { url } = await reach(nodeUrls(flags.url, context.env));
+    await administer(url, { type: "upgrade-finish" });
+    show(await untilFinished(url), flags);
+  });
 }

@@ -3,6 +3,7 @@ import type { AdminResult } from "../../../api/admin.ts";
 import type { UpgradeRequest, UpgradeStatus } from "../../../api/upgrade.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { CatalogCommand } from "../../catalog/command-types.ts";
+import { floorOf } from "../../catalog/floor.ts";
 import { hasBegunToFinish, isHeld, mustHold } from "../../catalog/hold.ts";
 import type { CatalogResult } from "../../catalog/refusal.ts";
 import { type Catalog, clusterVersion, committedVersion, type UpgradeFields } from "../../catalog/state.ts";
@@ -48,25 +49,42 @@ export class Upgrades {
 
   #state(catalog: Catalog): UpgradeStatus["state"] {
     if (clusterVersion(catalog) >= this.#version) return isHeld(catalog) ? "next-held" : "none";
-    if (isHeld(catalog)) return "held";
+    if (isHeld(catalog) && !this.#node.isBelowFloor()) return "held";
     return hasBegunToFinish(catalog) ? "finishing" : "mixed";
   }
 
   /** Returns whether this node may commit now. If its entry has to change first, calls `again` after that. */
   prepareCommit(again: () => void): boolean {
-    const { self, options, table, versionOf } = this.#node;
+    const { self, options, table, versionOf, isBelowFloor } = this.#node;
     const { catalog, clusterVersion: version } = table();
     const own = catalog.nodes.find(({ id }) => id === self);
     if (own === undefined || this.#isWriting) return false;
     // The entry is ahead of a directory that was put back from a copy.
     if (committedVersion(own) >= this.#version) return true;
     if (mustHold(catalog, options.holdUpgrade)) {
-      if (own.heldAt !== version) this.#writeOwn({ heldAt: version }, again);
+      if (own.heldAt !== version && !isBelowFloor()) this.#writeOwn({ heldAt: version }, again);
     } else if (outdatedNodes(catalog, this.#version, versionOf).length === 0) {
       if (own.committing === this.#version) return true;
       this.#writeOwn({ committing: this.#version }, again);
     }
     return false;
+  }
+
+  /** U7. Until all members can commit, the hold stays, so that it still stands if this node goes back. */
+  endHoldBelowFloor(ended: () => void): void {
+    const { logger, table, options, versionOf, isBelowFloor } = this.#node;
+    const { catalog, clusterVersion: heldAt } = table();
+    const finishTo = floorOf(options);
+    if (!isBelowFloor() || this.#isWriting || catalog.version === 0) return;
+    if (!mustHold(catalog, options.holdUpgrade) || outdatedNodes(catalog, finishTo, versionOf).length > 0)
+      return;
+    this.#writeOwn({ finishTo }, () => {
+      logger.warn(
+        { heldAt },
+        "the hold of the upgrade has ended: this release cannot serve at that cluster version",
+      );
+      ended();
+    });
   }
 
   /** After a failure, the next sweep tries again. */
@@ -101,7 +119,10 @@ export class Upgrades {
     const version = clusterVersion(catalog);
     if (version >= this.#version) {
       const holding = catalog.nodes.filter(({ heldAt }) => heldAt === version).map(({ id }) => id);
-      const detail = holding.length > 0 ? "the next upgrade is no longer held" : "no upgrade is under way";
+      const detail =
+        holding.length > 0
+          ? "the next upgrade is no longer held"
+          : "no upgrade of the cluster version is under way";
       return this.#write(holding, { heldAt: 0 }, done, () => done({ ok: true, detail }));
     }
     const reasons = whyOutdated(catalog, this.#version, this.#node.versionOf);

@@ -170,13 +170,12 @@ export class Channels implements ChannelsApi {
       done(failureReply("unreachable", "This node does not know yet who it is."), null);
       return;
     }
-    const tooLong = refuseLongChannel(
-      channel.length,
-      this.#subscriptions.patternCount + this.#census.patternCount,
-    );
-    if (tooLong !== null) {
+    const refusal =
+      this.#context.refusal?.() ??
+      refuseLongChannel(channel.length, this.#subscriptions.patternCount + this.#census.patternCount);
+    if (refusal !== null) {
       this.#counters.refused++;
-      done(tooLong, null);
+      done(refusal, null);
       return;
     }
     if (!this.#wanted) this.#participate();

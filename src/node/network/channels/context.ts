@@ -1,5 +1,6 @@
 /** What publish/subscribe gets from its node. Channels exist also while the node does not serve. */
 import type { NodeId } from "../../../core/ids.ts";
+import type { Failure } from "../../../core/reply.ts";
 import type { Clock, Logger, Random } from "../../../core/world.ts";
 import type { ChannelCommand } from "../../catalog/channels.ts";
 
@@ -11,6 +12,8 @@ export interface ChannelsContext {
   readonly joinTimeout: number;
   /** Subscriptions at this node; more are refused. */
   readonly limit: number;
+  /** Why the node serves no client at all. */
+  refusal?(): Failure | null;
 }
 
 /** The dependencies that are available once the node has its identity. */

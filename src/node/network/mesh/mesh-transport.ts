@@ -117,6 +117,10 @@ export class MeshTransport implements Transport {
     return this.#linked.size;
   }
 
+  speaksOtherVersions(peer: NodeId): boolean {
+    return this.#links.speaksOtherVersions?.(peer) ?? false;
+  }
+
   /** The neighbour that relays to the peer while their link is broken. */
   bridgeTo(peer: NodeId): NodeId | undefined {
     return this.#bridges.to(peer)?.via;

@@ -104,6 +104,9 @@ export const KVORUM = container(
         if (integer(args[0]) !== WIRE_VERSION)
           return new Failure(`ERR this node speaks version ${WIRE_VERSION} of the typed client's protocol`);
         if (session.replyMode !== "on") return new Failure("ERR ATTACH needs replies (CLIENT REPLY ON)");
+        // An attached client would wait for its topology, and never hear why.
+        const refusal = session.server.node.upgradePending ?? null;
+        if (refusal !== null) return refusal;
         session.attach();
         return OK;
       },

@@ -138,6 +138,7 @@ export const allowedStatus = fields<NodeStatus>({
   obstacle: fields({
     problem: word(
       "starting",
+      "upgrade-pending",
       "stopping",
       "damaged",
       "disk-failed",
