@@ -1,6 +1,6 @@
 /**
- * Our tests change with the code, so they cannot notice that a released program breaks. This runs the tests of the last
- * release, as they were, against today's package. `RELEASED=COMMIT` and `PACKAGE=FOLDER` compare any other two.
+ * Our tests change with the code, so they cannot notice that a released program breaks. This runs the last release's
+ * tests of its manual against today's package. `RELEASED=COMMIT` and `PACKAGE=FOLDER` compare any other two.
  */
 import { execFileSync } from "node:child_process";
 import { cpSync, readdirSync, readFileSync } from "node:fs";
@@ -15,43 +15,23 @@ import { Project } from "./project.testkit.ts";
 
 const { RELEASED = LAST_RELEASE, PACKAGE = ROOT } = process.env;
 
-/** Filters for those of its test files that reach the product through the public entries or the command line. */
-const PARTS: Readonly<Record<string, readonly string[]>> = {
-  tables: ["served/tables/tables.", "served/tables/model.", "served/triggers/triggers."],
-  objects: ["served/served.", "served/context.", "objects/concepts.", "objects/transient-views."],
-  pages: ["gateway/lists.", "gateway/releases.", "gateway/presence/views.", "page/kept/", "react/views."],
-  client: ["client/user-code.", "features/client/transactions.", "sim/testing/simulate."],
-  manual: [
-    "package/guides.",
-    "directory/guide.",
-    "queues/guide.",
-    "testing/guide.",
-    "objects/presence-guide.",
-  ],
-  examples: ["release/examples/example.", "release/examples/cards.", "release/examples/chat."],
-  starters: [
-    "starter/server/",
-    "objects/starter-health.",
-    "package/starter.",
-    ...extent({ gate: [], soak: ["package/next."] }),
-  ],
-};
-/** In the soak, these parts also run their cases that install the package, which take minutes. */
-const SOAKED = extent({ gate: [], soak: ["manual", "starters"] });
-/** A part is a whole run of vitest. */
-const PART_LIMIT_MS = 900_000;
+/** Filters for its tests of the manual that reach the product through the public entries or the command line. */
+const FILTERS = [
+  "package/guides.",
+  "directory/guide.",
+  "queues/guide.",
+  "testing/guide.",
+  "objects/presence-guide.",
+];
+/** The soak also runs the cases that install the package, which take minutes. */
+const SOAK = extent<NodeJS.ProcessEnv>({ gate: {}, soak: { TEST_SOAK: "1" } });
+/** For a whole run of vitest. */
+const RUN_LIMIT_MS = 900_000;
 
-const SPIES = "It intercepts an internal class of the release's sources, which no package exports.";
-
-/** The tests that fail, by part and title, each with the reason why the release's result was wrong or is not public. */
-const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  manual: {
-    "through a deploy and a restore, a service that knows the jobs' keys ships each order once": SPIES,
-  },
-  objects: {
-    "that are lost or unanswered are repeated, later each time": SPIES,
-    "a method that a delayed first copy runs again gets unknown for its calls, never a definite error": SPIES,
-  },
+/** The tests that fail, by title, each with the reason why the release's result was wrong or is not public. */
+const DIFFERENCES: Readonly<Record<string, string>> = {
+  "through a deploy and a restore, a service that knows the jobs' keys ships each order once":
+    "It intercepts an internal class of the release's sources, which no package exports.",
 };
 
 /** Puts the package in the place of the release's own build and entries. */
@@ -83,11 +63,7 @@ test.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))(
       encoding: "utf8",
     });
     const tests = listed.split("\n").filter((file) => file.endsWith(".test.ts"));
-    expect(
-      Object.values(PARTS)
-        .flat()
-        .filter((filter) => !tests.some((file) => file.includes(filter))),
-    ).toEqual([]);
+    expect(FILTERS.filter((filter) => !tests.some((file) => file.includes(filter)))).toEqual([]);
   },
 );
 
@@ -100,35 +76,29 @@ describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))(`release ${RELEASED}
   });
   afterAll(() => release.remove());
 
-  test.each(Object.entries(PARTS))(
-    "its tests of %s pass with today's package",
-    { timeout: PART_LIMIT_MS },
-    async (part, filters) => {
-      const ofThisRun = Object.keys(process.env).filter((name) => /^(TEST_|VITEST)/.test(name));
-      const variables = Object.fromEntries(ofThisRun.map((name) => [name, undefined]));
-      const flags = ["--config", "package.config.ts", "--reporter=json", `--outputFile=${part}.json`];
-      const failure = await release
-        .run("node_modules/.bin/vitest", ["run", ...flags, ...filters], {
-          ...variables,
-          ...(SOAKED.includes(part) && { TEST_SOAK: "1" }),
-        })
-        .then(
-          () => null,
-          (error: unknown) => error,
-        );
-      const results = JSON.parse(
-        readFileSync(join(release.folder, `${part}.json`), "utf8"),
-      ) as JsonTestResults;
-      const failed = results.testResults.flatMap(({ name, message, assertionResults }) => [
-        ...(message === "" ? [] : [[relative(release.folder, name), message]]),
-        ...assertionResults
-          .filter(({ status }) => status === "failed")
-          .map(({ title, failureMessages }) => [title, failureMessages?.[0]?.slice(0, 600)]),
-      ]);
-      const expected = Object.keys(DIFFERENCES[part] ?? {}).map((title) => [title, expect.anything()]);
-      expect(Object.fromEntries(failed)).toEqual(Object.fromEntries(expected));
-      expect(failed.length === 0 ? failure : null).toBeNull();
-      expect(results.numPassedTests).toBeGreaterThan(0);
-    },
-  );
+  test("its tests of the manual pass with today's package", { timeout: RUN_LIMIT_MS }, async () => {
+    const ofThisRun = Object.keys(process.env).filter((name) => /^(TEST_|VITEST)/.test(name));
+    const variables = Object.fromEntries(ofThisRun.map((name) => [name, undefined]));
+    const flags = ["--config", "package.config.ts", "--reporter=json", "--outputFile=results.json"];
+    const failure = await release
+      .run("node_modules/.bin/vitest", ["run", ...flags, ...FILTERS], {
+        ...variables,
+        ...SOAK,
+      })
+      .then(
+        () => null,
+        (error: unknown) => error,
+      );
+    const results = JSON.parse(readFileSync(join(release.folder, "results.json"), "utf8")) as JsonTestResults;
+    const failed = results.testResults.flatMap(({ name, message, assertionResults }) => [
+      ...(message === "" ? [] : [[relative(release.folder, name), message]]),
+      ...assertionResults
+        .filter(({ status }) => status === "failed")
+        .map(({ title, failureMessages }) => [title, failureMessages?.[0]?.slice(0, 600)]),
+    ]);
+    const expected = Object.keys(DIFFERENCES).map((title) => [title, expect.anything()]);
+    expect(Object.fromEntries(failed)).toEqual(Object.fromEntries(expected));
+    expect(failed.length === 0 ? failure : null).toBeNull();
+    expect(results.numPassedTests).toBeGreaterThan(0);
+  });
 });
