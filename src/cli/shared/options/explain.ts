@@ -32,7 +32,7 @@ export function showOption(leaf: OptionLeaf, value: unknown): string {
   // The names of options say what is counted.
   if (unit !== "ms" && unit !== "bytes" && unit !== "percent") return showValue(value);
   if (unit === "bytes" && typeof value === "number") return formatBytes(value);
-  if (unit === "ms" && typeof value === "number") return exactDuration(value);
+  if (unit === "ms" && typeof value === "number") return exactDuration(value).replace(/[a-z]/, " $&");
   return `${showValue(value)} ${unit}`;
 }
 

@@ -65,7 +65,7 @@ it.each([
   ["abcdef", "abcdef"],
   ["abcdefg", "abcde…"],
   ["日本語です", "日本…"],
-  ["abc𠮷𠮷", "abc…"],
+  ["abc𠮷𠮷", "abc𠮷…"],
 ])("%s in six columns is %s", (text, short) => expect(cut(text, 6)).toBe(short));
 
 it("counts in words", () => {
