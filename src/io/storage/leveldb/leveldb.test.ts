@@ -18,6 +18,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { CodecError } from "../../../core/bytes.ts";
 import { SeededRandom } from "../../../core/seeded-random.testkit.ts";
 import type { DiskError, Store, StoreOperation } from "../../../core/world.ts";
 import { openLevelStore } from "../state/level-store.ts";
@@ -81,6 +82,20 @@ test("the checksum is the one that others compute", () => {
 test("compressed bytes come back, with copies that repeat themselves", () => {
   const compressed = Uint8Array.of(12, 4 << 0, 97, 98, (6 << 2) | 2, 2, 0, (2 << 2) | 0, 120, 121, 122);
   expect(Buffer.from(decompressSnappy(compressed)).toString()).toBe("abababababxyz".slice(0, 9) + "xyz");
+});
+
+test("the best compression is read", () => {
+  const copies = Array.from({ length: 1_000 }, () => [(63 << 2) | 2, 1, 0]).flat();
+  expect(decompressSnappy(Uint8Array.of(0x81, 0xf4, 0x03, 0, 97, ...copies))).toHaveLength(64_001);
+});
+
+test.each([
+  ["a gigabyte in five bytes", [0x80, 0x80, 0x80, 0x80, 0x04]],
+  ["a length beyond 31 bits", [0x80, 0x80, 0x80, 0x80, 0x08]],
+  ["a copy from before the start", [4, (3 << 2) | 2, 9, 0]],
+  ["a literal that is cut short", [4, 3 << 2, 97]],
+])("a compressed block with %s is damaged", (_what, bytes) => {
+  expect(() => decompressSnappy(Uint8Array.from(bytes))).toThrow(CodecError);
 });
 
 describe("a store of LevelDB", () => {

@@ -11,6 +11,7 @@
  * A block is its contents, a byte for its compression, and the masked CRC-32C of both.
  */
 import { setImmediate } from "node:timers/promises";
+import snappy from "snappyjs";
 import { CodecError } from "../../../core/bytes.ts";
 import { maskedCrc32c } from "./crc32c.ts";
 import { LevelReader } from "./reader.ts";
@@ -22,6 +23,8 @@ const TRAILER_BYTES = 5;
 /** LevelDB ends each key with a byte that is 0 for a deletion, and with its sequence number. */
 export const KEY_SUFFIX_BYTES = 8;
 const SNAPPY = 1;
+/** At best, three bytes stand for 64. A damaged length must not decide how much memory is taken. */
+const MAX_SNAPPY_RATIO = 22;
 /** Small, because the checksum is many times slower until V8 has optimised it, which a busy process does late. */
 const SLICE_BYTES = 32 * 1024;
 
@@ -168,34 +171,13 @@ function mapBlock<T>(
 const readHandle = (reader: LevelReader): BlockHandle => ({ offset: reader.varint(), size: reader.varint() });
 
 /**
- * Decompresses Snappy: LevelDB compresses also the index of a table.
- * https://github.com/google/snappy/blob/main/format_description.txt
+ * LevelDB compresses also the index of a table. The library does not notice contents that are shorter or longer than
+ * announced, so the block's checksum must have been compared.
  */
 export function decompressSnappy(bytes: Uint8Array): Uint8Array {
-  const reader = new LevelReader(bytes);
-  const out = new Uint8Array(reader.varint());
-  let length = 0;
-  while (reader.remaining > 0) {
-    const tag = reader.u8();
-    const kind = tag & 3;
-    if (kind === 0) {
-      const short = tag >>> 2;
-      const count = (short < 60 ? short : littleEndian(reader, short - 59)) + 1;
-      const literal = reader.take(count);
-      if (length + count > out.length) throw new CodecError("more bytes than were announced");
-      out.set(literal, length);
-      length += count;
-      continue;
-    }
-    const count = kind === 1 ? ((tag >>> 2) & 7) + 4 : (tag >>> 2) + 1;
-    const offset = kind === 1 ? ((tag >>> 5) << 8) | reader.u8() : littleEndian(reader, kind === 2 ? 2 : 4);
-    if (offset === 0 || offset > length || length + count > out.length)
-      throw new CodecError("a copy of nothing");
-    // Byte by byte: a copy may repeat what it has just written.
-    for (const end = length + count; length < end; length++) out[length] = out[length - offset]!;
+  try {
+    return snappy.uncompress(bytes, MAX_SNAPPY_RATIO * bytes.length);
+  } catch (error) {
+    throw new CodecError(`a block cannot be decompressed: ${(error as Error).message}`);
   }
-  if (length !== out.length) throw new CodecError("fewer bytes than were announced");
-  return out;
 }
-
-const littleEndian = (reader: LevelReader, bytes: number): number => reader.take(bytes).readUIntLE(0, bytes);
