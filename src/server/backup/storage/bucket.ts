@@ -12,7 +12,7 @@ import { createHash } from "node:crypto";
 import { unlessUnavailable } from "../errors.ts";
 import { BucketLock } from "./bucket-lock.ts";
 import { appendInPieces } from "./growing-file.ts";
-import { ageOf, type Answer, elementsOf, errorField, textOf } from "./s3-answers.ts";
+import { ageOf, type Answer, elementsOf, errorField, textOf, xmlOf } from "./s3-answers.ts";
 import { type Retrying, S3Client, type S3Request } from "./s3-client.ts";
 import type { S3Settings } from "./s3-settings.ts";
 import type { Appender, ByteRange, Entry, LockedWork, Storage } from "./storage.ts";
@@ -117,8 +117,8 @@ export class Bucket implements Storage {
   async removeUnfinished(folder: string): Promise<void> {
     const expected = [403, 404, 501];
     const query = { uploads: "", prefix: this.#client.keyOf(`${folder}/`) };
-    const { body } = await this.#client.send({ method: "GET", name: null, query, expected });
-    for (const upload of elementsOf(body.toString(), "Upload")) {
+    const answer = await this.#client.send({ method: "GET", name: null, query, expected });
+    for (const upload of elementsOf(xmlOf(answer), "ListMultipartUploadsResult", "Upload")) {
       const [key = "", uploadId] = [textOf(upload, "Key"), textOf(upload, "UploadId")];
       if (key.startsWith(query.prefix) && uploadId !== undefined)
         await this.#change({ method: "DELETE", name: this.#nameOf(key), query: { uploadId }, expected });
@@ -154,7 +154,7 @@ export class Bucket implements Storage {
       const request = { method: "GET", name: null, query } as const;
       const answer = await this.#client.send(request);
       const invalid = (): Error => this.#client.failure(request, "the answer is not a listing of S3");
-      const [page] = elementsOf(answer.body.toString(), "ListBucketResult");
+      const [page] = elementsOf(xmlOf(answer), "ListBucketResult");
       if (page === undefined) throw invalid();
       for (const object of elementsOf(page, "Contents")) {
         const [key, size] = [textOf(object, "Key"), Number(textOf(object, "Size"))];
@@ -176,7 +176,8 @@ export class Bucket implements Storage {
     const sums = parts.map(md5);
     const receipt = receiptOf(name, `${md5(Buffer.concat(sums)).toString("hex")}-${parts.length}`);
     const begin = { method: "POST", name, query: { uploads: "" }, headers: { [RECEIPT]: receipt } } as const;
-    const uploadId = textOf((await this.#change(begin)).body.toString(), "UploadId");
+    const [begun] = elementsOf(xmlOf(await this.#change(begin)), "InitiateMultipartUploadResult");
+    const uploadId = textOf(begun, "UploadId");
     if (uploadId === undefined) throw this.#client.failure(begin, "the answer names no upload");
     try {
       let list = "";
@@ -194,7 +195,7 @@ export class Bucket implements Storage {
         body: Buffer.from(`<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`),
         expected: ["NoSuchUpload"],
       });
-      if (elementsOf(answer.body.toString(), "CompleteMultipartUploadResult").length > 0) return;
+      if (elementsOf(xmlOf(answer), "CompleteMultipartUploadResult").length > 0) return;
       // The upload is unknown if an earlier attempt has completed it, and its answer was lost.
       if ((await this.#head(name)).headers[RECEIPT] !== receipt)
         throw this.#client.failure(begin, errorField(answer, "Code") ?? "the upload was not completed");

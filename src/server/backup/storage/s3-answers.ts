@@ -1,5 +1,6 @@
 /** Interprets what an S3 server answers: its XML, and which failures may pass. */
 import type { IncomingHttpHeaders } from "node:http";
+import { XMLParser } from "fast-xml-parser";
 
 export interface Answer {
   readonly status: number;
@@ -7,23 +8,54 @@ export interface Answer {
   readonly body: Buffer;
 }
 
-const ENTITIES: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
+/** The children of an element by their name: each is an element, or its text if it has no children. */
+export type XmlElement = Readonly<Record<string, readonly unknown[] | undefined>>;
 
-/** The content of each element of a name. The XML of S3 has no CDATA, and no element inside its like. */
-export const elementsOf = (xml: string, name: string): string[] =>
-  [...xml.matchAll(new RegExp(`<${name}(?:\\s[^>]*)?>([^]*?)</${name}>`, "g"))].map((match) => match[1]!);
+const MAX_ERROR_BYTES = 65_536;
 
-/** The text of the first element of a name. */
-export const textOf = (xml: string, name: string): string | undefined =>
-  elementsOf(xml, name)[0]?.replace(
-    /&(?:#(x[\da-f]{1,5}|\d{1,6})|(\w+));/gi,
-    (all, code?: string, word = "") =>
-      code === undefined ? (ENTITIES[word as string] ?? all) : String.fromCodePoint(Number(`0${code}`)),
+const parser = new XMLParser({
+  isArray: () => true,
+  // Keys such as `007` or ` a` stay as they are.
+  parseTagValue: false,
+  trimValues: false,
+  // Without this, `&#34;` is not decoded.
+  htmlEntities: true,
+});
+
+/** Empty unless the body is well-formed XML: the parser alone would take a document that is cut short. */
+export function xmlOf({ body }: Answer): XmlElement {
+  // Servers send spaces to keep the connection alive.
+  const xml = body.toString().trimStart();
+  try {
+    return parser.parse(xml, true) as XmlElement;
+  } catch {
+    // A proxy's page, for example. The library's errors have no class of their own.
+    return {};
+  }
+}
+
+/** The elements at the end of a path of names. */
+export const elementsOf = (root: XmlElement, ...path: readonly string[]): XmlElement[] =>
+  path.reduce(
+    (parents, name) =>
+      parents
+        .flatMap((parent) => parent[name] ?? [])
+        .map((child) => (typeof child === "string" ? {} : (child as XmlElement))),
+    [root],
   );
 
+/** The text of the first child of a name. */
+export function textOf(parent: XmlElement | undefined, name: string): string | undefined {
+  const text = parent?.[name]?.[0];
+  return typeof text === "string" ? text : undefined;
+}
+
 /** A field of the error in an answer. */
-export const errorField = ({ body }: Answer, name: string): string | undefined =>
-  textOf(elementsOf(body.toString("utf8", 0, 65_536), "Error")[0] ?? "", name);
+export function errorField(answer: Answer, name: string): string | undefined {
+  if (answer.body.length > MAX_ERROR_BYTES) return undefined;
+  const xml = xmlOf(answer);
+  return textOf(elementsOf(xml, "Error")[0] ?? elementsOf(xml, "ErrorResponse", "Error")[0], name);
+}
 
 /** By the server's clock, so that ours does not matter. NaN if `time` cannot be read. */
 export const ageOf = (time: string | undefined, { headers }: Answer): number =>
