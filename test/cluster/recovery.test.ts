@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { TestAuthority } from "../../src/cli/admin/certs/certs.testkit.ts";
+import { loneNode } from "../../src/cli/admin/certs/certs.testkit.ts";
 import { fakeProcess } from "../../src/cli/shared/context.testkit.ts";
 import { soakTest } from "../soak.testkit.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
@@ -27,7 +27,7 @@ soakTest("two of three nodes are lost, return after the recovery, are fenced, an
   const [n1, ...lost] = cluster.nodes as [TestNode, TestNode, TestNode];
   const file = (name: string): string => join(dirname(n1.directory), name);
   for (const [name, text] of Object.entries({
-    ...new TestAuthority().node(),
+    ...(await loneNode()),
     password: "a long enough password",
   }))
     writeFileSync(file(name), text, { mode: 0o600 });

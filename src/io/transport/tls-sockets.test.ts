@@ -14,14 +14,14 @@ let other: TestAuthority;
 let world: TcpWorld;
 let node: TcpEndpoint;
 
-beforeAll(() => {
-  authority = new TestAuthority();
-  other = new TestAuthority();
+beforeAll(async () => {
+  authority = await TestAuthority.create();
+  other = await TestAuthority.create();
 });
 
 beforeEach(async () => {
   world = new TcpWorld();
-  node = await listen(authority.node());
+  node = await listen(await authority.node());
   node.seen.answer = (_request, answer) => answer(Buffer.from("a node"));
 });
 
@@ -58,7 +58,7 @@ const QUESTION = encodeFirstPacket(
 );
 
 test("nodes of one authority talk, large frames included", async () => {
-  const peer = await listen(authority.node());
+  const peer = await listen(await authority.node());
   const cluster = "00112233445566778899aabbccddeeff";
   const peers = new Map([
     [nodeId(1), node.address],
@@ -75,7 +75,7 @@ test("nodes of one authority talk, large frames included", async () => {
 });
 
 test("a call is answered over TLS", async () => {
-  expect(await ask(await listen(authority.node()))).toBe("a node");
+  expect(await ask(await listen(await authority.node()))).toBe("a node");
 });
 
 test("plain text, and missing, foreign or client certificates are refused", async () => {
@@ -84,19 +84,19 @@ test("plain text, and missing, foreign or client certificates are refused", asyn
   expect(await ask(node, plain), "nor does a node speak to a plain port").toMatch(
     /speak TLS|TLS on one side only|reset/,
   );
-  expect(await ask(await listen(other.node()))).toMatch(/authority that is not trusted here/);
+  expect(await ask(await listen(await other.node()))).toMatch(/authority that is not trusted here/);
 
-  expect(await intrude(authority.node()), "this is how it would be let in").toBeGreaterThan(0);
+  expect(await intrude(await authority.node()), "this is how it would be let in").toBeGreaterThan(0);
   expect(await intrude({})).toBe(0);
-  expect(await intrude(other.node())).toBe(0);
-  expect(await intrude({ ...authority.issue(["localhost"]) })).toBe(0);
+  expect(await intrude(await other.node())).toBe(0);
+  expect(await intrude({ ...(await authority.issue(["localhost"])) })).toBe(0);
   expect(
     world.log.lines.filter(({ message }) => message.startsWith("refused a connection of peers")).length,
   ).toBeGreaterThanOrEqual(4);
 });
 
 test("a node does not take a client's certificate for that of a node", async () => {
-  const impostor = await listen(authority.issue(["localhost", "127.0.0.1"]));
+  const impostor = await listen(await authority.issue(["localhost", "127.0.0.1"]));
   expect(await ask(node, impostor)).toMatch(/certificate is for other names/);
 });
 
@@ -106,7 +106,7 @@ test("no version of TLS before 1.2", async () => {
     minVersion: "TLSv1",
     ciphers: `${DEFAULT_CIPHERS}:@SECLEVEL=0`,
   } as const;
-  expect(await intrude({ ...authority.node(), ...weak })).toBe(0);
+  expect(await intrude({ ...(await authority.node()), ...weak })).toBe(0);
   expect(
     world.log.lines.some(({ fields }) =>
       /version|protocol/i.test((fields as { reason?: string }).reason ?? ""),

@@ -18,7 +18,7 @@ afterAll(async () => {
 });
 
 test("nodes with TLS found one cluster with one administrator, and need a login meanwhile", async () => {
-  const authority = new TestAuthority();
+  const authority = await TestAuthority.create();
   const { log, lines } = memoryLog();
   const names = ["n1", "n2", "n3"];
   const ports = await freePorts(names.length);
@@ -26,7 +26,7 @@ test("nodes with TLS found one cluster with one administrator, and need a login 
   const adminPasswordFile = join(directory, "admin.password");
   writeFileSync(adminPasswordFile, "correct horse battery\n");
   for (const [i, name] of names.entries()) {
-    const material = authority.node();
+    const material = await authority.node();
     const path = (kind: string): string => join(directory, `${name}.${kind}`);
     for (const kind of ["cert", "key", "ca"] as const) writeFileSync(path(kind), material[kind]);
     const tls = { cert: path("cert"), key: path("key"), ca: path("ca") };

@@ -11,7 +11,7 @@ import { NodeClock } from "../../io/world/node-clock.ts";
 import { memoryLog } from "../resp/client.testkit.ts";
 import { TlsFilesIdentity } from "./tls-files.ts";
 
-const authority = new TestAuthority();
+const authority = await TestAuthority.create();
 let directory: string;
 const opened: TlsFilesIdentity[] = [];
 const { log, lines } = memoryLog();
@@ -48,12 +48,16 @@ function open(): TlsFilesIdentity {
 
 test.each([
   ["no file", {}, /TLS: cannot read .*cert/],
-  ["no certificate", { ...authority.node(), cert: "nonsense" }, /cert is not what it should be/],
-  ["the key of another", { ...authority.node(), key: authority.node().key }, /key is not the key of/],
-  ["a client's", authority.issue(["localhost"]), /lacks the DNS name node\.kvorum/],
+  ["no certificate", { ...(await authority.node()), cert: "nonsense" }, /cert is not what it should be/],
+  [
+    "the key of another",
+    { ...(await authority.node()), key: (await authority.node()).key },
+    /key is not the key of/,
+  ],
+  ["a client's", await authority.issue(["localhost"]), /lacks the DNS name node\.kvorum/],
   [
     "an old one",
-    authority.issue(["node.kvorum"], { from: new Date("2020-01-01"), days: 1 }),
+    await authority.issue(["node.kvorum"], { from: new Date("2020-01-01"), days: 1 }),
     /was valid until Jan {2}2/,
   ],
 ])("%s is refused, with the file's name", (_what, material, message) => {
@@ -62,7 +66,7 @@ test.each([
 });
 
 test("a renewed certificate applies to new connections; a partly replaced set is ignored", async () => {
-  const [first, second] = [authority.node(), authority.node()];
+  const [first, second] = [await authority.node(), await authority.node()];
   write(first);
   const identity = open();
   const server = createServer(identity.options, (socket) => socket.end()).listen(0, "127.0.0.1");
@@ -91,10 +95,14 @@ test("a renewed certificate applies to new connections; a partly replaced set is
 });
 
 test.each([
-  ["without the node's own authority", new TestAuthority().ca, /no authority in .* has issued/],
-  ["that is cut short", authority.ca + new TestAuthority().ca.slice(0, 200), /ca is not what it should be/],
+  ["without the node's own authority", (await TestAuthority.create()).ca, /no authority in .* has issued/],
+  [
+    "that is cut short",
+    authority.ca + (await TestAuthority.create()).ca.slice(0, 200),
+    /ca is not what it should be/,
+  ],
 ])("a CA file %s is not loaded", async (_what, ca, reason) => {
-  write(authority.node());
+  write(await authority.node());
   const identity = open();
   write({ ca });
   await expect.poll(() => JSON.stringify(lines)).toMatch(reason);
@@ -102,9 +110,9 @@ test.each([
 });
 
 test("a peer of a removed CA is disconnected, and can neither reconnect nor resume its session", async () => {
-  const next = new TestAuthority();
+  const next = await TestAuthority.create();
   const ca = authority.ca + next.ca;
-  write({ ...next.node(), ca });
+  write({ ...(await next.node()), ca });
   const server = tlsSockets(open(), log, new NodeClock()).server((socket) => {
     socket
       .on("error", () => socket.destroy())
@@ -114,22 +122,23 @@ test("a peer of a removed CA is disconnected, and can neither reconnect nor resu
   onTestFinished(() => void server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as { port: number };
-  const dial = (issuer: TestAuthority, session?: Buffer): TLSSocket => {
-    const socket = connect({ ...issuer.node(), ca, host: "127.0.0.1", port, servername: NODE_NAME, session });
+  const [ofOld, ofNext] = [await authority.node(), await next.node()];
+  const dial = (material: TlsMaterial, session?: Buffer): TLSSocket => {
+    const socket = connect({ ...material, ca, host: "127.0.0.1", port, servername: NODE_NAME, session });
     onTestFinished(() => void socket.destroy());
     return socket.on("error", () => socket.destroy());
   };
   const isWelcome = (socket: TLSSocket): Promise<boolean> =>
     new Promise((done) => void socket.on("data", () => done(true)).on("close", () => done(false)));
-  const old = dial(authority);
+  const old = dial(ofOld);
   const [[session], wasWelcome] = await Promise.all([once(old, "session"), isWelcome(old)]);
   expect(wasWelcome).toBe(true);
 
   write({ ca: next.ca });
   await expect.poll(() => lines.some(({ level }) => level === "info")).toBe(true);
-  expect(await isWelcome(dial(authority))).toBe(false);
-  expect(await isWelcome(dial(authority, session as Buffer))).toBe(false);
-  expect(await isWelcome(dial(next))).toBe(true);
+  expect(await isWelcome(dial(ofOld))).toBe(false);
+  expect(await isWelcome(dial(ofOld, session as Buffer))).toBe(false);
+  expect(await isWelcome(dial(ofNext))).toBe(true);
   await expect.poll(() => old.destroyed).toBe(true);
   expect(JSON.stringify(lines)).toContain("not trusted here");
 });

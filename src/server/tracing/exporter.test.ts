@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { WAIT_LIMIT_MS } from "../../../test/timeout.ts";
-import { TestAuthority } from "../../cli/admin/certs/certs.testkit.ts";
+import { loneNode } from "../../cli/admin/certs/certs.testkit.ts";
 import { connect, counter } from "../../entries/client.ts";
 import { defaultOptions } from "../options/table.ts";
 import { memoryLog } from "../resp/client.testkit.ts";
@@ -75,9 +75,9 @@ test("both encodings match bytes that the official opentelemetry-proto package h
 });
 
 test("batches go out over mutual TLS, with headers and compressed; the rest at the close", async () => {
-  const { ca, cert, key } = new TestAuthority().node();
+  const { ca, cert, key } = await loneNode();
   const stage = await collector([], { ca, cert, key, requestCert: true });
-  const tls = { ca: Buffer.from(ca), cert: Buffer.from(cert), key: Buffer.from(key) };
+  const tls = { ca, cert, key };
   const exporter = stage.exporter({ tls, gzip: true, batchSize: 2, headers: { token: "t" }, resource: {} });
   for (let i = 0; i < 5; i++) exporter.add(SPAN);
   await exporter.close(WAIT_LIMIT_MS);

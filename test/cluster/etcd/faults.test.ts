@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
-import { TestAuthority } from "../../../src/cli/admin/certs/certs.testkit.ts";
+import { loneNode, TestAuthority } from "../../../src/cli/admin/certs/certs.testkit.ts";
 import { KvorumError } from "../../../src/core/errors.ts";
 import { assembleView, unjoined } from "../../../src/node/report/cluster-view.ts";
 import { diagnose } from "../../../src/node/report/diagnosis.ts";
@@ -226,7 +226,7 @@ describe.skipIf(lacks("etcd"))("etcd", () => {
   });
 
   test("with TLS both sides show a certificate", async () => {
-    const pem = new TestAuthority().node();
+    const pem = await loneNode();
     const files = { ca: scene.file(pem.ca), cert: scene.file(pem.cert), key: scene.file(pem.key) };
     const flags = [`--cert-file=${files.cert}`, `--key-file=${files.key}`, `--trusted-ca-file=${files.ca}`];
     const [{ url }] = await scene.etcd(1, [...flags, "--client-cert-auth"], "https");
@@ -235,7 +235,7 @@ describe.skipIf(lacks("etcd"))("etcd", () => {
     const wary = await scene.site({
       endpoints: [url],
       ...files,
-      ca: scene.file(new TestAuthority("Other").ca),
+      ca: scene.file((await TestAuthority.create("Other")).ca),
     });
     await expect.poll(() => etcdProblems(wary)).toMatch(/certificate/);
   });

@@ -9,7 +9,7 @@ import { buffer, json, text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectSecurely } from "node:tls";
 import { expect, test } from "vitest";
-import { TestAuthority } from "../../../src/cli/admin/certs/certs.testkit.ts";
+import { loneNode } from "../../../src/cli/admin/certs/certs.testkit.ts";
 import { as } from "../../features/queues/served.testkit.ts";
 import { promtool } from "../../release/monitoring/files.testkit.ts";
 import { lacks } from "../../requirements.ts";
@@ -158,7 +158,7 @@ test.skipIf(lacks("promtool"))("the metrics pass promtool", async () => {
 });
 
 test.each(["http", "https"])("a server's early refusal of an upload is relayed (%s)", async (scheme) => {
-  const pem = new TestAuthority().node();
+  const pem = await loneNode();
   writeFileSync(node.path("ca"), pem.ca);
   const refuse: RequestListener = (_, response) =>
     void response.writeHead(413, { connection: "close" }).end("no");
@@ -334,7 +334,7 @@ test("a shutdown lets running requests finish", async () => {
 });
 
 test("TLS on both sides, with a certificate that is renewed", async () => {
-  const [old, renewed] = [new TestAuthority().node(), new TestAuthority("Next").node()];
+  const [old, renewed] = [await loneNode(), await loneNode("Next")];
   const install = (material: object): void =>
     Object.entries(material).forEach(([name, pem]) => writeFileSync(node.path(name), pem as string));
   install(old);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, afterEach, beforeAll, beforeEach, expect } from "vitest";
-import { TestAuthority } from "../../../src/cli/admin/certs/certs.testkit.ts";
+import { loneNode } from "../../../src/cli/admin/certs/certs.testkit.ts";
 import { type FakeProcess, fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { ByteWriter } from "../../../src/core/bytes.ts";
 import { FATE, writePiece } from "../../../src/data/engine/keys/backup-pieces.ts";
@@ -104,7 +104,7 @@ export class Stage {
 
   async #open(server: RedisServer): Promise<void> {
     this.#folder = mkdtempSync(join(tmpdir(), "kvorum-transfer-"));
-    const material = new TestAuthority().node();
+    const material = await loneNode();
     for (const [name, text] of Object.entries({ ...material, password: PASSWORD }))
       writeFileSync(this.path(name), text, { mode: 0o600 });
     const options = defaultOptions({ respPort: 0, httpPort: 0, peerPort: 0, dataDir: this.path("data") });

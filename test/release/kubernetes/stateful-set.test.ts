@@ -5,12 +5,12 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { TestAuthority } from "../../../src/cli/admin/certs/certs.testkit.ts";
+import { loneNode, TestAuthority } from "../../../src/cli/admin/certs/certs.testkit.ts";
 import type { Logger } from "../../../src/core/world.ts";
 import { readScale } from "../../../src/server/kubernetes/termination.ts";
 import { findZone } from "../../../src/server/kubernetes/zone.ts";
 
-const material = new TestAuthority().node();
+const material = await loneNode();
 const FIVE = { metadata: {}, spec: { replicas: 5 } };
 
 type Answer = readonly [status: number, body: object];
@@ -46,7 +46,13 @@ test.each([
   ["a denial", 403, {}, material.ca, { type: "denied" }],
   ["no scale for a server's error", 500, {}, material.ca, { type: "unknown" }],
   ["no scale for another object", 200, {}, material.ca, { type: "unknown" }],
-  ["no scale for an untrusted server", 200, FIVE, new TestAuthority("Other").ca, { type: "unknown" }],
+  [
+    "no scale for an untrusted server",
+    200,
+    FIVE,
+    (await TestAuthority.create("Other")).ca,
+    { type: "unknown" },
+  ],
 ])("readScale reports %s", async (_, status, body, ca, expected) => {
   const { url, folder } = await serve(() => [status, body], ca);
   expect(await readScale(url, folder)).toMatchObject(expected);

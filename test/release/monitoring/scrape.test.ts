@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { TestAuthority } from "../../../src/cli/admin/certs/certs.testkit.ts";
+import { loneNode } from "../../../src/cli/admin/certs/certs.testkit.ts";
 import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { Failure } from "../../../src/core/reply.ts";
 import { metricsPage } from "../../../src/server/http/metrics/metrics.ts";
@@ -31,7 +31,7 @@ let prometheus: ChildProcess | undefined;
 const servers: RunningServer[] = [];
 
 async function startNodes(ports: readonly number[]): Promise<void> {
-  const material = new TestAuthority().node();
+  const material = await loneNode();
   const tls = { ca: join(folder, "ca.crt"), cert: join(folder, "node.crt"), key: join(folder, "node.key") };
   for (const part of ["ca", "cert", "key"] as const) writeFileSync(tls[part], material[part]);
   const adminPasswordFile = join(folder, "admin.password");

@@ -1,16 +1,14 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { issueAuthority, issueCertificate } from "./certificate.ts";
-import { addressBytes, integer, oid, tlv } from "./der.ts";
 
 const VALIDITY = { from: new Date("2026-01-31T23:59:59Z"), days: 30 };
 
-describe("certificates, as OpenSSL reads them", () => {
-  const issued = issueAuthority("An Authority", VALIDITY);
-  const authority = { name: "An Authority", key: createPrivateKey(issued.key) };
-  const ca = new X509Certificate(issued.cert);
+describe("certificates, as OpenSSL reads them", async () => {
+  const authority = await issueAuthority("An Authority", VALIDITY);
+  const ca = new X509Certificate(authority.cert);
   const hosts = ["node.kvorum", "localhost", "10.0.0.1", "2001:db8::1"];
-  const leaf = issueCertificate("n1", hosts, authority, VALIDITY);
+  const leaf = await issueCertificate("n1", hosts, authority, VALIDITY);
   const cert = new X509Certificate(leaf.cert);
 
   test("a CA certificate signs itself and others, and a leaf certificate is not a CA", () => {
@@ -19,7 +17,7 @@ describe("certificates, as OpenSSL reads them", () => {
     expect(cert.verify(ca.publicKey)).toBe(true);
     expect(cert.checkIssued(ca)).toBe(true);
     expect(cert.checkPrivateKey(createPrivateKey(leaf.key))).toBe(true);
-    expect(cert.checkPrivateKey(authority.key)).toBe(false);
+    expect(cert.checkPrivateKey(createPrivateKey(authority.key))).toBe(false);
   });
 
   test("carry the requested names, addresses, validity and key usages", () => {
@@ -33,19 +31,54 @@ describe("certificates, as OpenSSL reads them", () => {
     expect(cert.keyUsage).toEqual(["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"]);
   });
 
-  test("serial numbers differ", () => {
-    const other = new X509Certificate(issueCertificate("n1", hosts, authority, VALIDITY).cert);
+  test("serial numbers differ", async () => {
+    const other = new X509Certificate((await issueCertificate("n1", hosts, authority, VALIDITY)).cert);
     expect(other.serialNumber).not.toBe(cert.serialNumber);
+  });
+
+  test.each(["::1", "::ffff:10.0.0.1", "2001:DB8:0:0:0:0:0:1", "fe80::", "1:0:0:2::3"])(
+    "carry the address %s",
+    async (address) => {
+      const issued = await issueCertificate("n1", [address], authority, VALIDITY);
+      expect(new X509Certificate(issued.cert).checkIP(address)).toBe(address);
+    },
+  );
+
+  test("may end after 2049, where dates are written differently", async () => {
+    const late = await issueAuthority("Late", { from: new Date("2049-12-31T00:00:00.500Z"), days: 2 });
+    const { validFrom, validTo } = new X509Certificate(late.cert);
+    expect([validFrom, validTo]).toEqual(["Dec 31 00:00:00 2049 GMT", "Jan  2 00:00:00 2050 GMT"]);
   });
 });
 
-test("DER: long lengths, leading zeros, big parts of identifiers, addresses", () => {
-  expect(tlv(4, new Uint8Array(300)).subarray(0, 4).toString("hex")).toBe("0482012c");
-  expect(tlv(4, new Uint8Array(128)).subarray(0, 3).toString("hex")).toBe("048180");
-  expect(integer(Uint8Array.of(0x80)).toString("hex")).toBe("02020080");
-  expect(oid("1.2.840.10045.4.3.2").toString("hex")).toBe("06082a8648ce3d040302");
-  expect(Buffer.from(addressBytes("::1")).toString("hex")).toBe("00000000000000000000000000000001");
-  expect(Buffer.from(addressBytes("::ffff:10.0.0.1")).toString("hex")).toBe(
-    "00000000000000000000ffff0a000001",
-  );
+/** Its key identifier is not the SHA-1 hash that the library would compute. */
+const AUTHORITY_OF_1_4_0 = {
+  cert: `-----BEGIN CERTIFICATE-----
+MIIBnDCCAUGgAwIBAgIQAQbAnJRk7EkqOgg/upJPgDAKBggqhkjOPQQDAjAdMRsw
+GQYDVQQDDBJLdm9ydW0gQ0EgYWY2M2IzODMwHhcNMjcwMTA1MDg1MjIyWhcNMzcw
+MTAyMDg1MjIyWjAdMRswGQYDVQQDDBJLdm9ydW0gQ0EgYWY2M2IzODMwWTATBgcq
+hkjOPQIBBggqhkjOPQMBBwNCAAQ8zCJ1DL4FYXjtGwS/n2YUTEUSfImM5AEtrAD+
+vt9HRiUd3Jte7jJEQS0rcePWRAya6Zi7+XjTPShmQ5aiJnbCo2MwYTAPBgNVHRMB
+Af8EBTADAQH/MA4GA1UdDwEB/wQEAwIBBjAdBgNVHQ4EFgQUT9e71FJ85rT8cRfj
+jE7NdZyaIJYwHwYDVR0jBBgwFoAUT9e71FJ85rT8cRfjjE7NdZyaIJYwCgYIKoZI
+zj0EAwIDSQAwRgIhAPar0jQwOktoYkSqWoXTE7c1NInpuR3te2NaErdIT+7FAiEA
+hZ8qxrBV6zj9fC5XZeEzPeouzrbIsB6ijQaQ/G6ynUE=
+-----END CERTIFICATE-----
+`,
+  key: createPrivateKey({
+    format: "jwk",
+    key: {
+      kty: "EC",
+      x: "PMwidQy-BWF47RsEv59mFExFEnyJjOQBLawA_r7fR0Y",
+      y: "JR3cm17uMkRBLStx49ZEDJrpmLv5eNM9KGZDlqImdsI",
+      crv: "P-256",
+      d: "b-7ACQhhGp63O2yCQuRDzq13LjlyOm2MmgjDwEkt10A",
+    },
+  }).export({ type: "pkcs8", format: "pem" }) as string,
+};
+
+test("an authority that 1.4.0 made issues certificates that lead back to it", async () => {
+  const ca = new X509Certificate(AUTHORITY_OF_1_4_0.cert);
+  const cert = new X509Certificate((await issueCertificate("n1", ["n1"], AUTHORITY_OF_1_4_0, VALIDITY)).cert);
+  expect([cert.checkIssued(ca), cert.verify(ca.publicKey)]).toEqual([true, true]);
 });

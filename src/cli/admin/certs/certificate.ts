@@ -2,29 +2,9 @@
  * Issues X.509 certificates (RFC 5280) with P-256 keys: a certificate authority, and certificates signed by
  * it.
  */
-import {
-  createHash,
-  createPublicKey,
-  generateKeyPairSync,
-  type KeyObject,
-  randomBytes,
-  sign,
-} from "node:crypto";
+import { createPrivateKey, generateKeyPairSync, randomBytes, subtle } from "node:crypto";
 import { isIP } from "node:net";
-import {
-  addressBytes,
-  bits,
-  explicit,
-  implicit,
-  integer,
-  octets,
-  oid,
-  sequence,
-  setOf,
-  time,
-  TRUE,
-  utf8,
-} from "./der.ts";
+import type * as X509 from "@peculiar/x509";
 
 export interface Issued {
   /** PEM. */
@@ -32,96 +12,89 @@ export interface Issued {
   readonly key: string;
 }
 
-/** A certificate authority. `name` is as in its own certificate. */
-export interface Authority {
-  readonly name: string;
-  readonly key: KeyObject;
-}
-
 export interface Validity {
   readonly from: Date;
   readonly days: number;
 }
 
-const ECDSA_WITH_SHA256 = sequence(oid("1.2.840.10045.4.3.2"));
-const COMMON_NAME = oid("2.5.4.3");
-const CERT_AND_CRL_SIGN = bits(Uint8Array.of(0x06), 1);
-const DIGITAL_SIGNATURE = bits(Uint8Array.of(0x80), 7);
-const SERVER_AND_CLIENT = sequence(oid("1.3.6.1.5.5.7.3.1"), oid("1.3.6.1.5.5.7.3.2"));
 const DAY_MS = 86_400_000;
 
-const extension = (id: string, value: Uint8Array): Buffer => sequence(oid(id), octets(value));
-const critical = (id: string, value: Uint8Array): Buffer => sequence(oid(id), TRUE, octets(value));
+/** Loaded late: it is slow to load, and needs `reflect-metadata`, which changes the global `Reflect`. */
+async function library(): Promise<typeof X509> {
+  await import("reflect-metadata");
+  return import("@peculiar/x509");
+}
 
-export function issueAuthority(name: string, validity: Validity): Issued {
-  const { privateKey } = newKey();
-  const extensions = [critical("2.5.29.19", sequence(TRUE)), critical("2.5.29.15", CERT_AND_CRL_SIGN)];
-  return issue(name, privateKey, { name, key: privateKey }, extensions, validity);
+export async function issueAuthority(name: string, validity: Validity): Promise<Issued> {
+  const x509 = await library();
+  return issue(name, null, validity, [
+    new x509.BasicConstraintsExtension(true, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
+  ]);
 }
 
 /** Issues a server certificate for these host names and addresses, also valid as a client certificate. */
-export function issueCertificate(
+export async function issueCertificate(
   name: string,
   hosts: readonly string[],
-  authority: Authority,
+  authority: Issued,
   validity: Validity,
-): Issued {
-  const { privateKey } = newKey();
-  const names = hosts.map((host) =>
-    isIP(host) === 0 ? implicit(2, Buffer.from(host)) : implicit(7, addressBytes(host)),
-  );
-  const extensions = [
-    critical("2.5.29.19", sequence()),
-    critical("2.5.29.15", DIGITAL_SIGNATURE),
-    extension("2.5.29.37", SERVER_AND_CLIENT),
-    extension("2.5.29.17", sequence(...names)),
-  ];
-  return issue(name, privateKey, authority, extensions, validity);
+): Promise<Issued> {
+  const x509 = await library();
+  return issue(name, authority, validity, [
+    new x509.BasicConstraintsExtension(false, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),
+    new x509.SubjectAlternativeNameExtension(hosts.map(generalName)),
+  ]);
 }
 
-const newKey = (): { readonly privateKey: KeyObject } => generateKeyPairSync("ec", { namedCurve: "P-256" });
+function generalName(host: string): X509.JsonGeneralName {
+  if (isIP(host) === 0) return { type: "dns", value: host };
+  // The library misreads `::ffff:10.0.0.1`, which a URL writes in hexadecimal.
+  return { type: "ip", value: isIP(host) === 4 ? host : new URL(`http://[${host}]`).hostname.slice(1, -1) };
+}
 
-function issue(
+/** Without an authority, the certificate signs itself. */
+async function issue(
   name: string,
-  key: KeyObject,
-  authority: Authority,
-  extensions: readonly Uint8Array[],
+  authority: Issued | null,
   { from, days }: Validity,
-): Issued {
-  const publicKey = publicKeyOf(key);
-  const contents = sequence(
-    explicit(0, integer(Uint8Array.of(2))),
-    integer(Buffer.concat([Uint8Array.of(1), randomBytes(15)])),
-    ECDSA_WITH_SHA256,
-    nameOf(authority.name),
-    sequence(time(from), time(new Date(from.getTime() + days * DAY_MS))),
-    nameOf(name),
-    publicKey,
-    explicit(
-      3,
-      sequence(
-        ...extensions,
-        extension("2.5.29.14", octets(keyId(publicKey))),
-        extension("2.5.29.35", sequence(implicit(0, keyId(publicKeyOf(authority.key))))),
-      ),
-    ),
+  extensions: readonly X509.Extension[],
+): Promise<Issued> {
+  const x509 = await library();
+  const pair = generateKeyPairSync("ec", {
+    namedCurve: "P-256",
+    publicKeyEncoding: { type: "spki", format: "pem" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
+  const publicKey = new x509.PublicKey(pair.publicKey);
+  const subject = new x509.Name([{ CN: [{ utf8String: name }] }]);
+  const ownId = await x509.SubjectKeyIdentifierExtension.create(publicKey);
+  const issuer = authority && new x509.X509Certificate(authority.cert);
+  // Copied, not computed: a peer finds the authority by this, and authorities derive it from their key in various ways.
+  const issuerId = issuer === null ? ownId : issuer.getExtension(x509.SubjectKeyIdentifierExtension);
+  const signingKey = await subtle.importKey(
+    "pkcs8",
+    createPrivateKey(authority?.key ?? pair.privateKey).export({ type: "pkcs8", format: "der" }),
+    { ...(issuer?.publicKey ?? publicKey).algorithm, hash: "SHA-256" },
+    false,
+    ["sign"],
   );
-  const signature = sign("sha256", contents, authority.key);
-  return {
-    cert: pem("CERTIFICATE", sequence(contents, ECDSA_WITH_SHA256, bits(signature))),
-    key: key.export({ type: "pkcs8", format: "pem" }) as string,
-  };
-}
-
-const publicKeyOf = (key: KeyObject): Buffer => createPublicKey(key).export({ type: "spki", format: "der" });
-
-/** Any hash that tells keys apart will do (RFC 5280, 4.2.1.2). */
-const keyId = (publicKey: Uint8Array): Buffer =>
-  createHash("sha256").update(publicKey).digest().subarray(0, 20);
-
-const nameOf = (name: string): Buffer => sequence(setOf(sequence(COMMON_NAME, utf8(name))));
-
-function pem(label: string, der: Buffer): string {
-  const lines = der.toString("base64").match(/.{1,64}/g)!;
-  return `-----BEGIN ${label}-----\n${lines.join("\n")}\n-----END ${label}-----\n`;
+  const certificate = await x509.X509CertificateGenerator.create({
+    // A first byte of 1 needs no padding, which the library has got wrong in its own serial numbers.
+    serialNumber: `01${randomBytes(15).toString("hex")}`,
+    subject,
+    issuer: issuer?.subjectName ?? subject,
+    notBefore: from,
+    notAfter: new Date(from.getTime() + days * DAY_MS),
+    publicKey,
+    signingKey,
+    extensions: [
+      ...extensions,
+      ownId,
+      ...(issuerId === null ? [] : [new x509.AuthorityKeyIdentifierExtension(issuerId.keyId)]),
+    ],
+  });
+  return { cert: `${certificate.toString("pem")}\n`, key: pair.privateKey };
 }

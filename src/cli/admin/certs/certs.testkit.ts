@@ -1,28 +1,34 @@
 /** Certificates for tests. */
-import { createPrivateKey } from "node:crypto";
 import { NODE_NAME, type TlsIdentity, type TlsMaterial } from "../../../io/transport/tls-sockets.ts";
-import { type Authority, issueAuthority, issueCertificate, type Validity } from "./certificate.ts";
+import { issueAuthority, issueCertificate, type Issued, type Validity } from "./certificate.ts";
 
 const VALIDITY: Validity = { from: new Date(Date.now() - 60_000), days: 1 };
 
 export class TestAuthority {
   readonly ca: string;
-  readonly #authority: Authority;
+  readonly #authority: Issued;
 
-  constructor(name = "Test CA") {
-    const { cert, key } = issueAuthority(name, VALIDITY);
-    this.ca = cert;
-    this.#authority = { name, key: createPrivateKey(key) };
+  static async create(name = "Test CA"): Promise<TestAuthority> {
+    return new TestAuthority(await issueAuthority(name, VALIDITY));
   }
 
-  issue(hosts: readonly string[], validity = VALIDITY): TlsMaterial {
-    return { ca: this.ca, ...issueCertificate("test", hosts, this.#authority, validity) };
+  private constructor(authority: Issued) {
+    this.ca = authority.cert;
+    this.#authority = authority;
   }
 
-  node(): TlsMaterial {
+  async issue(hosts: readonly string[], validity = VALIDITY): Promise<TlsMaterial> {
+    return { ca: this.ca, ...(await issueCertificate("test", hosts, this.#authority, validity)) };
+  }
+
+  node(): Promise<TlsMaterial> {
     return this.issue([NODE_NAME, "localhost", "127.0.0.1"]);
   }
 }
+
+/** A node's certificate from an authority of its own. */
+export const loneNode = async (authority?: string): Promise<TlsMaterial> =>
+  (await TestAuthority.create(authority)).node();
 
 /** Certificates that stay as they are. */
 export const identityOf = (material: TlsMaterial): TlsIdentity => ({

@@ -101,7 +101,7 @@ test.each([
 
 test("a CA added by hand is not mistaken for a rotation, and survives one", async () => {
   await issue("n1=10.0.0.1");
-  const added = new X509Certificate(newAuthority().cert).toString();
+  const added = new X509Certificate((await newAuthority()).cert).toString();
   const old = certificate("ca.crt").toString();
   writeFileSync(join(directory, "ca.crt"), added + old);
   expect(await rotate("finish")).toBe(1);

@@ -9,7 +9,7 @@ import { CliError } from "../../shared/failure.ts";
 import { addHelp, command } from "../../shared/help.ts";
 import { typedPath } from "../../shared/input/text-file.ts";
 import { okLine } from "../../shared/text/output.ts";
-import type { Authority } from "./certificate.ts";
+import type { Issued } from "./certificate.ts";
 import { authorityIn, DIRECTORY_OPTION, issueNode, newAuthority, writePair } from "./directory.ts";
 import { defineRotation } from "./rotate.ts";
 
@@ -77,7 +77,7 @@ function defineIssue(certs: Command, context: CliContext): void {
   );
 }
 
-function issueAll(directory: string, texts: readonly string[], context: CliContext): void {
+async function issueAll(directory: string, texts: readonly string[], context: CliContext): Promise<void> {
   const nodes = texts.map((text) => {
     const [, name, hosts] = NODE.exec(text) ?? [];
     if (name === undefined || hosts === undefined)
@@ -98,9 +98,9 @@ function issueAll(directory: string, texts: readonly string[], context: CliConte
       `A replacement with the same hosts can use it. To renew it or change its hosts, delete ${own} and repeat this.`,
     );
   const { style, stdout } = context;
-  const authority = openAuthority(directory, context);
+  const authority = await openAuthority(directory, context);
   for (const { own, name, hosts } of nodes) {
-    writePair(own, "node", issueNode(name, [NODE_NAME, ...LOCAL, ...hosts], authority));
+    writePair(own, "node", await issueNode(name, [NODE_NAME, ...LOCAL, ...hosts], authority));
     copyFileSync(join(directory, "ca.crt"), join(own, "ca.crt"));
     stdout.write(okLine(style, `${own} for ${[...LOCAL, ...hosts].join(", ")}`));
   }
@@ -131,12 +131,12 @@ function refuseExisting(file: string, advice: string): void {
   if (existsSync(file)) throw new CliError(`${file} exists already`, advice);
 }
 
-function make(directory: string, { name, host = [] }: DevFlags, context: CliContext): void {
+async function make(directory: string, { name, host = [] }: DevFlags, context: CliContext): Promise<void> {
   const hosts = [...LOCAL, ...checkedHosts(host)];
   const file = (suffix: string): string => join(directory, suffix);
   refuseExisting(file(`${name}.crt`), "Delete it first, or choose another --name or directory.");
-  const authority = openAuthority(directory, context);
-  writePair(directory, name, issueNode(name, [NODE_NAME, ...hosts], authority));
+  const authority = await openAuthority(directory, context);
+  writePair(directory, name, await issueNode(name, [NODE_NAME, ...hosts], authority));
   context.stdout.write(
     [
       `${context.style.green("ok")}  ${file(`${name}.crt`)} for ${hosts.join(", ")}`,
@@ -149,9 +149,9 @@ function make(directory: string, { name, host = [] }: DevFlags, context: CliCont
 }
 
 /** Says so if it makes one: in the wrong directory, that yields certificates which the cluster refuses. */
-function openAuthority(directory: string, { stdout, style }: CliContext): Authority {
+async function openAuthority(directory: string, { stdout, style }: CliContext): Promise<Issued> {
   if (!existsSync(join(directory, "ca.crt"))) {
-    writePair(directory, "ca", newAuthority());
+    writePair(directory, "ca", await newAuthority());
     stdout.write(
       okLine(style, `made a new authority in ${directory}`) +
         "    An existing cluster will not trust it. For such a cluster, name its authority's directory instead.\n",

@@ -5,13 +5,7 @@ import { join } from "node:path";
 import { certificatesIn } from "../../../server/security/authorities.ts";
 import { CliError, EXIT, messageOf } from "../../shared/failure.ts";
 import { readTextFile } from "../../shared/input/text-file.ts";
-import {
-  type Authority,
-  issueAuthority,
-  issueCertificate,
-  type Issued,
-  type Validity,
-} from "./certificate.ts";
+import { issueAuthority, issueCertificate, type Issued, type Validity } from "./certificate.ts";
 
 export const DIRECTORY_OPTION = [
   "--directory <directory>",
@@ -27,10 +21,10 @@ const BACKDATED_MS = 3_600_000;
 const valid = (days: number): Validity => ({ from: new Date(Date.now() - BACKDATED_MS), days });
 
 /** Its name is unique, since some TLS libraries try only the first authority of a name. */
-export const newAuthority = (): Issued =>
+export const newAuthority = (): Promise<Issued> =>
   issueAuthority(`Kvorum CA ${randomBytes(4).toString("hex")}`, valid(AUTHORITY_DAYS));
 
-export const issueNode = (name: string, hosts: readonly string[], authority: Authority): Issued =>
+export const issueNode = (name: string, hosts: readonly string[], authority: Issued): Promise<Issued> =>
   issueCertificate(name, hosts, authority, valid(NODE_DAYS));
 
 export function trustedIn(directory: string): string {
@@ -50,14 +44,18 @@ export const keyIn = (file: string): KeyObject =>
 export function authorityIn(
   directory: string,
   keyName = "ca.key",
-): Authority & { readonly certificate: X509Certificate } {
+): Issued & { readonly certificate: X509Certificate } {
   const file = join(directory, keyName);
   if (!existsSync(file))
     throw new CliError(`${file} is missing, and without it no certificate can be issued`, KEY_ADVICE);
   const key = keyIn(file);
   const certificate = certificatesIn(trustedIn(directory)).find((each) => each.checkPrivateKey(key));
   if (certificate === undefined) throw new CliError(`${file} is not the key of ca.crt`, KEY_ADVICE);
-  return { name: certificate.subject.replace(/^CN=/, ""), key, certificate };
+  return {
+    cert: certificate.toString(),
+    key: key.export({ type: "pkcs8", format: "pem" }) as string,
+    certificate,
+  };
 }
 
 function parsed<T>(file: string, parse: () => T, advice: string): T {

@@ -78,7 +78,7 @@ async function rotate(asked: string, flags: Flags, context: CliContext): Promise
       " If a node is down, pass --force, and give it the latest files before it starts.",
       context,
     );
-  takeStep(directory, step);
+  await takeStep(directory, step);
   const kept = step === "finish" ? certificatesIn(trustedIn(directory)).slice(1) : [];
   const names = kept.map(({ subject }) => subject.replaceAll("\n", " ")).join("; ");
   const outcome =

@@ -45,7 +45,7 @@ export function nextStep(directory: string): Step {
 }
 
 /** Each step writes the file that `nextStep` goes by last. None needs the old authority's key. */
-export function takeStep(directory: string, step: Step): void {
+export async function takeStep(directory: string, step: Step): Promise<void> {
   const nodes = nodeCertificates(directory);
   const trust = (pem: string): void => {
     for (const folder of new Set(nodes.map((file) => dirname(file))))
@@ -60,7 +60,7 @@ export function takeStep(directory: string, step: Step): void {
   const trusted = certificatesIn(trustedIn(directory));
   const rotating = rotatingIn(directory);
   if (step === "trust") {
-    const { cert, key } = newAuthority();
+    const { cert, key } = await newAuthority();
     const ca = trustedIn(directory);
     const issuers = nodes.map((file) => issuerOf({ cert: readTextFile(file), ca })!);
     // By key, since an authority that was renewed has several certificates.
@@ -74,7 +74,7 @@ export function takeStep(directory: string, step: Step): void {
     for (const file of nodes) {
       const { subject, subjectAltName = "" } = new X509Certificate(readTextFile(file));
       const hosts = [...subjectAltName.matchAll(/(?:DNS|IP Address):([^,]+)/g)].map(([, host]) => host!);
-      const { cert, key } = issueNode(subject.replace(/^CN=/, ""), hosts, authority);
+      const { cert, key } = await issueNode(subject.replace(/^CN=/, ""), hosts, authority);
       replace(file.replace(/crt$/, "key"), key);
       replace(file, cert);
     }

@@ -73,7 +73,7 @@ async function mockAws(source: (typeof SOURCES)[number] | "variables" | "none", 
     ];
   }
 
-  const server = (authority ? createSecureServer(authority.node()) : createServer()).on(
+  const server = (authority ? createSecureServer(await authority.node()) : createServer()).on(
     "request",
     (request: IncomingMessage, response: ServerResponse) => {
       void text(request).then((body) => {
@@ -146,7 +146,7 @@ test.each(SOURCES)("%s credentials are renewed when HEAD is refused, and never s
 });
 
 test("the bucket's CA is trusted for the token service too", async () => {
-  const { bucket } = await mockAws("web identity", new TestAuthority());
+  const { bucket } = await mockAws("web identity", await TestAuthority.create());
   expect(await bucket.read("a")).toBeNull();
 });
 
