@@ -4,9 +4,9 @@ import { binaryBytes, binaryString } from "../bytes.ts";
 const SIMPLE: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", b: "\b", a: "\u0007" };
 
 /** The arguments; null when quotes do not match or text follows a closing quote. */
-export function splitLine(line: string | Uint8Array): Uint8Array[] | null {
+export function splitLine(line: string): Uint8Array[] | null {
   // One char per byte, so that \xff can stand beside text.
-  const text = binaryString(typeof line === "string" ? new TextEncoder().encode(line) : line);
+  const text = binaryString(new TextEncoder().encode(line));
   const args: Uint8Array[] = [];
   let at = 0;
   for (;;) {

@@ -14,7 +14,9 @@ export async function etcdEngine(
   if (etcd.endpoints.length === 0) return {};
   const read = (option: "ca" | "cert" | "key" | "passwordFile"): string | undefined => {
     const file = etcd[option];
-    return file === null ? undefined : blaming(`etcd.${option}`, () => decodeText(readFileSync(file)));
+    return file === null
+      ? undefined
+      : blaming(`etcd.${option} (${file})`, () => decodeText(readFileSync(file)));
   };
   const pem = { ca: read("ca"), cert: read("cert"), key: read("key") };
   const settings = {

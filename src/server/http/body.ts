@@ -3,6 +3,7 @@
  * sending would see a broken connection instead of the response. Parsers therefore return the rejection
  * (`HttpProblem`) as the body: fastify closes the connection after an error.
  */
+import { isAscii } from "node:buffer";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable, Transform } from "node:stream";
 import { createBrotliDecompress, createGunzip, createInflate } from "node:zlib";
@@ -115,26 +116,20 @@ export function parseJson(body: Buffer, headers: IncomingHttpHeaders): unknown {
   const type = typeOf(headers);
   if (type !== "" && type !== JSON_TYPE && !/^application\/.+\+json$/.test(type))
     return unsupported(`The body is ${type}, not ${JSON_TYPE}.`, `Set content-type: ${JSON_TYPE}.`);
+  const charset = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(headers["content-type"] ?? "")?.[1] ?? "utf-8";
+  // Some libraries name ISO-8859-1 by default. ASCII means the same there.
+  if (!/^utf-?8$/i.test(charset) && !isAscii(body))
+    return unsupported(
+      `The body is in ${charset}, not UTF-8.`,
+      "Send it as UTF-8, with charset=utf-8 or none.",
+    );
   try {
-    return JSON.parse(textOf(body, headers));
+    return JSON.parse(decodeText(body));
   } catch (error) {
     if (error instanceof SyntaxError)
       return problem("bad-request", `The body is not JSON: ${error.message}.`);
     if (error instanceof TextError)
       return problem("bad-request", `The body cannot be read: ${error.message}.`);
-    if (error instanceof RangeError || error instanceof TypeError)
-      return problem("bad-request", `The body is not in the charset that its content-type names.`);
     throw error;
   }
-}
-
-/**
- * Decodes by the content type's `charset` if that is a legacy one. Unicode encodings are detected from the
- * bytes.
- */
-function textOf(body: Buffer, { "content-type": type = "" }: IncomingHttpHeaders): string {
-  const charset = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(type)?.[1] ?? "utf-8";
-  return /^(utf|unicode)/i.test(charset)
-    ? decodeText(body)
-    : new TextDecoder(charset, { fatal: true }).decode(body);
 }

@@ -20,10 +20,10 @@ test("the password is the first line, however an editor saved it", () => {
   const password = "Pferd mit Hüten";
   for (const text of [password, `${password}\n`, `\ufeff${password}\r\n`, `${password}\r`])
     expect(read(text)).toBe(password);
-  expect(read(Buffer.from(`\ufeff${password}\r\n`, "utf16le"))).toBe(password);
 });
 
 test("a password file that is not UTF-8, or too short, is refused", () => {
   expect(() => read(Buffer.from("Pferd mit Hüten", "latin1"))).toThrow(/cannot read .*not UTF-8/);
+  expect(() => read(Buffer.from("correct horse", "utf16le"))).toThrow(/password: .*save it as UTF-8/);
   expect(() => read("short")).toThrow(/fewer than/);
 });

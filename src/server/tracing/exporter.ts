@@ -19,7 +19,7 @@ export interface ExportSettings {
   readonly protocol: keyof typeof PROTOCOLS;
   readonly gzip: boolean;
   readonly headers: Readonly<Record<string, string>>;
-  readonly tls: Readonly<Record<"ca" | "cert" | "key", Buffer | undefined>>;
+  readonly tls: Readonly<Record<"ca" | "cert" | "key", string | undefined>>;
   /** The timeout of one attempt. */
   readonly timeout: Millis;
   /** How long a batch that is not full waits. */

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { validateHeaderName, validateHeaderValue } from "node:http";
 import { hostname } from "node:os";
+import { decodeText, TextError } from "../../core/text/text.ts";
 import type { ServerOptions } from "../options/table.ts";
 import type { ExportSettings } from "./exporter.ts";
 import type { Sampling } from "./tracer.ts";
@@ -75,12 +76,14 @@ class Variables {
     );
   }
 
-  file(name: string): Buffer | undefined {
+  file(name: string): string | undefined {
     const path = this.text(name);
     try {
-      return path === undefined ? undefined : readFileSync(path);
+      return path === undefined ? undefined : decodeText(readFileSync(path));
     } catch (error) {
-      throw wrong(name, `a readable PEM file (${(error as NodeJS.ErrnoException).code})`);
+      const why =
+        error instanceof TextError ? `${path}: ${error.message}` : (error as NodeJS.ErrnoException).code;
+      throw wrong(name, `a readable PEM file (${why})`);
     }
   }
 }

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -259,7 +259,7 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
 
   test.each<[string, (text: string) => string | Buffer]>([
     ["as they are", (text) => text],
-    ["from Windows", (text) => Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n\r\n")}`, "utf16le")],
+    ["from Windows", (text) => Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n\r\n")}`)],
     ["packed", (text) => gzipSync(text.trim())],
   ])("the manual's lines, %s", async (_, save) => {
     const { kvorum } = stage;
@@ -288,6 +288,16 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     expect(await stage.fails("import -", `{"key":"a","value":1}\n\n${line}`)).toMatch(
       new RegExp(`line 3: .*${why}`),
     );
+    expect(await stage.kvorum.dbsize()).toBe(0);
+  });
+
+  test("a line far into a file that is not UTF-8 is refused before anything is written", async () => {
+    const good = Array.from({ length: 5_000 }, (_, key) => `{"key":"${key}","value":"v"}\n`).join("");
+    const file = stage.path("windows-1252.jsonl");
+    writeFileSync(file, `${good}{"key":"a","value":"Müller"}`, "latin1");
+    expect(await stage.fails(`import ${file}`)).toMatch(/windows-1252\.jsonl: line 5001: .*save it as UTF-8/);
+    const piped = await stage.fails("import -", Buffer.from(good, "utf16le"));
+    expect(piped).toMatch(/standard input: line 1: .*save it as UTF-8/);
     expect(await stage.kvorum.dbsize()).toBe(0);
   });
 

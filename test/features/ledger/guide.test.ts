@@ -138,7 +138,9 @@ test("the command line", async () => {
     string,
     string,
   ];
-  writeFileSync(lines, `\ufeff${"Zoë\r\n\r\n".repeat(1200)}`, "utf16le");
+  writeFileSync(lines, `${"Zoe\n".repeat(30_000)}Zoë`, "latin1");
+  expect(await said(`append jobs:cli --file ${lines}`)).toMatch(/lines\.txt: line 30001: .*save it as UTF-8/);
+  writeFileSync(lines, `\ufeff${"Zoë\r\n\r\n".repeat(1200)}`);
   expect(await said(`append jobs:cli --file ${lines} --if-size 0`)).toContain("appended 1,200 entries");
   expect(await said("list jobs")).toMatch(/jobs:cli +1200/);
   const head = (await cli("head jobs:cli")).out.trim();

@@ -4,11 +4,9 @@
  */
 import { readFileSync } from "node:fs";
 import { Readable } from "node:stream";
-import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
-import { textPieces } from "../../../src/cli/shared/input/text-stream.ts";
 
 const EXPORT = /```jsonl\n([^]*?)```/.exec(readFileSync("docs/guides/ledgers.md", "utf8"))![1]!;
 const LINES = EXPORT.trim().split("\n");
@@ -26,7 +24,6 @@ test.each(
   Object.entries({
     "as it is": EXPORT,
     "from Notepad": `\ufeff${LINES.join("\r\n\r\n")}`,
-    "from PowerShell": Buffer.from(`\ufeff${EXPORT}`, "utf16le"),
     "from jq -s": JSON.stringify(OBJECTS, null, 2),
     "in capitals": EXPORT.replace(/[\da-f]{64}/g, (hash) => hash.toUpperCase()),
     packed: gzipSync(EXPORT),
@@ -39,10 +36,8 @@ test.each(
 
 test.each([
   [/^1 .*line 4: entry 2 does not fit: its content/, EXPORT.replace(":7}", ":9}")],
-  [
-    /^1 .*line 2: entry 0 does not fit: its content/,
-    Buffer.from(EXPORT.replace("paid", "p\xe1id"), "latin1"),
-  ],
+  [/^2 .*line 2: is not UTF-8/, Buffer.from(EXPORT.replace("paid", "p\xe1id"), "latin1")],
+  [/^2 .*line 1: .*save it as UTF-8/, Buffer.from(`\ufeff${EXPORT}`, "utf16le")],
   [/^1 .*line 3: entry 1 does not fit: entry 2 stands/, LINES.toSpliced(2, 1).join("\r")],
   [/^1 .*entry 2 does not fit: it is missing/, LINES.slice(0, 3).join("\n")],
   [/^1 .*line 4: entry 2 .* not a complete JSON/, EXPORT.slice(0, -9)],
@@ -60,13 +55,4 @@ test("a self-consistent export fails verification against a different trusted he
   expect(await verify(EXPORT, "--json", "--head", `4:${OBJECTS[1]!.hash}`)).toContain(
     '1 {"ok":false,"index":3,',
   );
-});
-
-test("text decodes correctly wherever its chunks end, and a bad byte is reported by line", async () => {
-  const read = (input: string | Buffer): Promise<string> => text(textPieces("-", byteByByte(input)));
-  const given = "abcë€😀\ufeff日\n本";
-  const wide = () => Buffer.from(given, "utf16le");
-  const wider = Buffer.from(Uint32Array.from(given, (letter) => letter.codePointAt(0)!).buffer);
-  for (const input of [given, wide(), wide().swap16(), wider]) expect(await read(input)).toBe(given);
-  await expect(read(Buffer.from("one\ntwo\nthr\xe9e", "latin1"))).rejects.toThrow("line 3: is not UTF-8");
 });

@@ -75,23 +75,34 @@ describe("commands over RESP", () => {
 });
 
 describe("kvorum shell", () => {
-  it.each<[string, Buffer, string]>([
-    [
-      "as the bytes that they are",
-      Buffer.from("\u00ef\u00bb\u00bfset a M\u00fcller\r\n", "latin1"),
-      "M\u00fcller",
-    ],
-    [
-      "from UTF-16",
-      Buffer.from("\ufeffset a M\u00fcller\r\n", "utf16le"),
-      Buffer.from("M\u00fcller").toString("latin1"),
-    ],
-  ])("takes the lines of a file %s", async (_, input, value) => {
+  it("takes the lines of a file as Notepad saves it, and other bytes as escapes", async () => {
     const node = await resp("+OK\r\n");
-    const { run, out } = fakeProcess({ input });
+    const { run, out } = fakeProcess({ input: '\ufeffset ü "\\xfc"\r\n' });
     expect(await run("shell", "--address", node.address)).toBe(0);
     expect(out()).toBe("OK\n");
-    expect(node.received()).toBe(`*3\r\n$3\r\nset\r\n$1\r\na\r\n$${value.length}\r\n${value}\r\n`);
+    expect(node.received()).toBe("*3\r\n$3\r\nset\r\n$2\r\n\xc3\xbc\r\n$1\r\n\xfc\r\n");
+  });
+
+  it.each<[string, Buffer, string, RegExp]>([
+    [
+      "UTF-16",
+      Buffer.from("\ufeffset a 1\r\n", "utf16le"),
+      "",
+      /line 1: .*save it as UTF-8.*Nothing has run/s,
+    ],
+    ["UTF-16 without a mark", Buffer.from("set a 1\r\n", "utf16le"), "", /line 1: .*save it as UTF-8/],
+    [
+      "Windows-1252",
+      Buffer.from("ping\nset a M\xfcller\nping\n", "latin1"),
+      "*1\r\n$4\r\nping\r\n",
+      /standard input: line 2: .*The lines before it have run/s,
+    ],
+  ])("stops at the first line in %s", async (_, input, sent, message) => {
+    const node = await resp("+OK\r\n");
+    const { run, err } = fakeProcess({ input });
+    expect(await run("shell", "--address", node.address)).toBe(2);
+    expect(err()).toMatch(message);
+    expect(node.received()).toBe(sent);
   });
 
   it("runs a file of commands, and says at the end that some failed", async () => {

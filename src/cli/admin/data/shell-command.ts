@@ -5,12 +5,13 @@ import type { Command } from "commander";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { plural } from "../../../core/text/plural.ts";
 import { splitLine } from "../../../core/text/split-line.ts";
+import { TextError } from "../../../core/text/text.ts";
 import type { Address } from "../../../core/world.ts";
 import { formatAddress } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
-import { CliError, messageOf } from "../../shared/failure.ts";
+import { CliError, messageOf, usage } from "../../shared/failure.ts";
 import { ADDRESS_OPTION, addHelp } from "../../shared/help.ts";
-import { decodeInput } from "../../shared/input/text-file.ts";
+import { textPieces } from "../../shared/input/text-stream.ts";
 import { connectFirst, respAddresses } from "../../shared/remote/resp-client.ts";
 import type { RespConnection } from "../../shared/remote/resp-connection.ts";
 import { formatReply } from "../../shared/resp/format-reply.ts";
@@ -78,31 +79,25 @@ async function runShell(addresses: readonly Address[], context: CliContext): Pro
   }
 }
 
-/**
- * Yields lines as raw bytes, since values need not be text. UTF-16, which PowerShell writes, is decoded once
- * it is complete.
- */
-async function* pipedLines(stdin: Readable): AsyncGenerator<string | Uint8Array> {
-  let rest = Buffer.alloc(0);
-  let encoding: "utf-16" | "bytes" | null = null;
-  for await (const chunk of stdin) {
-    rest = Buffer.concat([rest, Buffer.from(chunk as Uint8Array)]);
-    if (encoding === null) {
-      encoding = /^(\xff\xfe|\xfe\xff)/.test(rest.toString("latin1", 0, 2)) ? "utf-16" : "bytes";
-      if (rest.toString("latin1", 0, 3) === "\xef\xbb\xbf") rest = rest.subarray(3);
+async function* pipedLines(stdin: Readable): AsyncGenerator<string> {
+  let begun = "";
+  try {
+    for await (const piece of textPieces("-", stdin)) {
+      const lines = piece.split("\n");
+      lines[0] = begun + lines[0]!;
+      begun = lines.pop()!;
+      yield* lines;
     }
-    if (encoding === "utf-16") continue;
-    for (let end = rest.indexOf(10); end >= 0; end = rest.indexOf(10)) {
-      yield rest.subarray(0, end);
-      rest = rest.subarray(end + 1);
-    }
+  } catch (error) {
+    if (!(error instanceof CliError && error.cause instanceof TextError)) throw error;
+    const done = error.cause.line === 1 ? "Nothing has run." : "The lines before it have run, and no others.";
+    throw usage(error.message, `${done} Write bytes that are no text in double quotes, as "\\xff".`);
   }
-  if (encoding === "utf-16") yield* decodeInput(rest, "standard input").split("\n");
-  else yield rest;
+  yield begun;
 }
 
 async function runLine(
-  line: string | Uint8Array,
+  line: string,
   session: Session,
   addresses: readonly Address[],
   context: CliContext,

@@ -1,7 +1,8 @@
 /** `kvorum ledger`: ls, append, head, prove, export, verify, drop. */
 import { statSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
-import { pipeline } from "node:stream/promises";
+import { Readable } from "node:stream";
+import { finished, pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { Command } from "commander";
 import { MAX_ENTRIES, MAX_ENTRY_BYTES } from "../../../api/types/ledger/limits.ts";
@@ -164,9 +165,16 @@ async function append(name: string, entries: string[], flags: Flags, context: Cl
     throw usage("there are both entries and a --file", "Give one of them.");
   const ifSize = flags.ifSize === undefined ? undefined : wholeNumber("--if-size", flags.ifSize);
   const reads = flags.file !== undefined || context.stdin.isTTY !== true;
+  if (flags.file !== undefined) await checkText(flags.file, context);
   const steps = given ? [entries] : reads ? stepsOfLines(textPieces(flags.file ?? "-", context.stdin)) : [];
   const last = await appendAll(await find(name, flags, context), steps, ifSize);
   report(name, last, `appended ${entriesText(last.count)}, up to index ${last.index}`, flags, context);
+}
+
+/** Appends cannot be undone, so a file that can be read twice is refused before its first line is appended. */
+async function checkText(file: string, { stdin }: CliContext): Promise<void> {
+  if (file !== "-" && statSync(typedPath(file), { throwIfNoEntry: false })?.isFile() === true)
+    await finished(Readable.from(textPieces(file, stdin)).resume());
 }
 
 async function prove(name: string, index: number, flags: Flags, context: CliContext): Promise<void> {

@@ -32,7 +32,7 @@ export async function verify({ ledger, file, trusted, json }: Request, context: 
     const saved =
       file === undefined
         ? undefined
-        : await openChecked(inputName(file), objectsIn(textPieces(file, stdin, true)), ledger ? [] : trusted);
+        : await openChecked(inputName(file), objectsIn(textPieces(file, stdin)), ledger ? [] : trusted);
     let head: LedgerHead;
     let what: string;
     if (ledger === undefined) {

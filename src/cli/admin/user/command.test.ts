@@ -92,7 +92,7 @@ test("user add never overwrites a password, and a wrong or missing password is r
   expect((await asRoot("user add root", "mine\n")).err).toMatch(/there is a user root already/);
   expect((await asRoot("user add bob", "short\n")).err).toMatch(/password/);
   const saved = join(directory, "saved-by-windows.password");
-  writeFileSync(saved, `\ufeff${readFileSync(rootFile, "utf8").trim()}\r\n`, "utf16le");
+  writeFileSync(saved, `\ufeff${readFileSync(rootFile, "utf8").trim()}\r\n`);
   expect(await kvorum(`user list --user root --password-file ${saved}`)).toMatchObject({ code: 0 });
   const wrong = await kvorum("status --user root --password-file -", "wrong password\n");
   expect(wrong).toMatchObject({ code: 1, err: expect.stringMatching(/Wrong user name/) });

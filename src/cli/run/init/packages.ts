@@ -1,9 +1,10 @@
 /** Finds and packs Kvorum's two packages. No registry has them, so a new project gets copies. */
 import { exec } from "node:child_process";
-import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { readTextFile } from "../../shared/input/text-file.ts";
 
 /** The package that this command belongs to. */
 export const OWN = fileURLToPath(new URL("../../../../", import.meta.url));
@@ -14,7 +15,7 @@ export type Manifest = Partial<
 >;
 
 export const readManifest = (folder: string): Manifest => ({
-  ...(JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Manifest),
+  ...(JSON.parse(readTextFile(join(folder, "package.json"))) as Manifest),
 });
 
 export const writeManifest = (folder: string, manifest: object): void =>

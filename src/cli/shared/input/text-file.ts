@@ -1,4 +1,4 @@
-/** Reads user-supplied text in common encodings, or rejects it with the reason. Also expands typed paths. */
+/** Reads user-supplied text in UTF-8, or rejects it with the reason. Also expands typed paths. */
 import { readFileSync, statSync } from "node:fs";
 import { orNull } from "../../../core/caught.ts";
 import { decodeText, TextError } from "../../../core/text/text.ts";

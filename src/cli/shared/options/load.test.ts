@@ -153,7 +153,6 @@ describe("an option's value", () => {
     const path = yaml("");
     for (const bytes of [
       Buffer.from(`\ufeff${text}`),
-      Buffer.from(`\ufeff${text}`, "utf16le"),
       Buffer.from(text.replaceAll("\n", "\r\n")),
       Buffer.from(text.replaceAll("\n", "\r")),
       Buffer.from(text.replaceAll(/^(\w+): /gm, "$1:\u00a0")),
@@ -162,7 +161,7 @@ describe("an option's value", () => {
       expect(load({}, {}, path).options).toMatchObject(expected);
     }
     writeFileSync(path, text, "latin1");
-    expect(() => load({}, {}, path)).toThrow(/yaml: line 4: is not UTF-8 .*"\u00fc" in Windows-1252/);
+    expect(() => load({}, {}, path)).toThrow(/yaml: line 4: is not UTF-8 text; save it as UTF-8/);
   });
 
   it("treats an empty file, and a key without a value, as unset", () => {
@@ -320,7 +319,7 @@ it("allows a non-loopback address if insecure is set explicitly", () => {
 
 it("explains every value, its source and its meaning", () => {
   const text = explainOptions(load({ initial: "n1=a:1", "limits.requestTimeout": "2s" }), createStyle(false));
-  expect(text).toContain("limits.requestTimeout = 2s  (--limits-request-timeout, default 5s)");
+  expect(text).toContain("limits.requestTimeout = 2 s  (--limits-request-timeout, default 5 s)");
   expect(text).toContain("initial = n1=a:1  (--initial, default none)");
   expect(text).toContain("name = n1  (default)\n    The node's name");
   expect(text).toContain("KVORUM_RAFT_ELECTION_TIMEOUT_MIN");

@@ -118,7 +118,7 @@ describe("the command", () => {
       "UTF-8 with a mark and Windows' line breaks",
       (text) => Buffer.from(`\ufeff${text}`.replaceAll("\n", "\r\n")),
     ],
-    ["UTF-16 with blank lines at the end", (text) => Buffer.from(`\ufeff${text}\n\n\n`, "utf16le")],
+    ["blank lines at the end", (text) => Buffer.from(`${text}\n\n\n`)],
   ])("reads %s, as editors save it", async (_, encoded) => {
     const file = join(folder, "saved.jsonl");
     await writeFile(file, encoded(stale));
@@ -135,7 +135,7 @@ describe("the command", () => {
     expect(exitCode).toBe(2);
     expect(JSON.parse(output)).toEqual({
       verdict: "error",
-      error: expect.stringMatching(/cp1252\.jsonl: line 1: is not UTF-8 .*"\u00fc" in Windows-1252/),
+      error: expect.stringMatching(/cp1252\.jsonl: line 1: is not UTF-8 text; save it as UTF-8/),
       line: 1,
     });
   });

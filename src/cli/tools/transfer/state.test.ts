@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -19,4 +19,17 @@ test("an import counts as running while it holds its folder, even if its process
   await expect(second.requestSwitch({} as TransferReport)).rejects.toThrow("no import is running");
   await second.open("a to b");
   await second.close();
+});
+
+test("the recorded keys are read past what a power cut has torn", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "kvorum-import-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const state = new State(folder);
+  const keys = Array.from({ length: 20_000 }, (_, index) => `key ${index}`);
+  state.record(keys.slice(0, 5));
+  appendFileSync(join(folder, "keys"), "\ndG9y\0\0\0\0");
+  state.record(keys.slice(5));
+  const read: string[] = [];
+  for await (const batch of state.keys()) read.push(...batch);
+  expect(read).toEqual(keys);
 });

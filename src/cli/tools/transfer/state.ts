@@ -9,6 +9,7 @@
  */
 import {
   appendFileSync,
+  createReadStream,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -24,7 +25,6 @@ import { renameSync } from "../../../io/world/platform/rename.ts";
 import { CliError, codeOf, messageOf, usage } from "../../shared/failure.ts";
 import type { Incarnation } from "./incarnation.ts";
 import { BATCH_KEYS } from "./items.ts";
-import { linesOf } from "./json-file.ts";
 import type { TransferReport } from "./report.ts";
 
 /** `locked` is only in folders of imports up to 1.4.0. */
@@ -109,7 +109,11 @@ export class State {
 
   async *keys(): AsyncGenerator<string[]> {
     if (!this.begun) return;
-    for await (const lines of linesOf(this.#path("keys"))) {
+    // Not read as a user's text, which would refuse the zeros that a power cut can leave.
+    let begun = "";
+    for await (const piece of createReadStream(this.#path("keys"), "latin1") as AsyncIterable<string>) {
+      const lines = (begun + piece).split("\n");
+      begun = lines.at(-1)!.endsWith(".") ? "" : lines.pop()!;
       const keys = lines
         .filter((line) => line.endsWith("."))
         .map((line) => Buffer.from(line.slice(0, -1), "base64").toString("latin1"));

@@ -271,22 +271,34 @@ describe("JSON that is sent", () => {
     endpoint.ask("POST", "/default/sets/names/add", body, type === undefined ? {} : { "content-type": type });
   const body = '{"members":["Zoë"]}';
 
-  it("is decoded in its own charset, or refused with the cause", async () => {
+  it("is decoded as UTF-8, or refused with the cause", async () => {
     const json = "application/json";
     const forms: [Uint8Array, string][] = [
       [Buffer.from(body), json],
       [Buffer.from(`\ufeff${body}`), 'Application/JSON; charset="UTF-8"'],
-      [Buffer.from(`\ufeff${body}`, "utf16le"), `${json};charset=utf-16`],
-      [Buffer.from(body, "latin1"), `${json}; charset=windows-1252`],
+      [Buffer.from(body.replace("ë", "\\u00eb")), `${json}; charset=ISO-8859-1`],
       [Buffer.from(body), "application/vnd.api+json"],
     ];
     for (const [bytes, type] of forms) expect([type, (await add(bytes, type)).status]).toEqual([type, 200]);
     // Bytes have no type of their own.
     expect((await add(Buffer.from(body))).status).toBe(200);
+    const refused: [Uint8Array, string, number][] = [
+      [Buffer.from(body, "latin1"), json, 400],
+      [Buffer.from(body, "latin1"), `${json}; charset=windows-1252`, 415],
+      // In the charset that it names, this is "ZoÃ«".
+      [Buffer.from(body), `${json}; charset=windows-1252`, 415],
+      [Buffer.from(`\ufeff${body}`, "utf16le"), `${json};charset=utf-16`, 415],
+      [Buffer.from('{"members":["Al"]}', "utf16le"), `${json};charset=utf-16le`, 400],
+    ];
+    for (const [bytes, type, status] of refused) {
+      const answer = await add(bytes, type);
+      expect([type, answer.status, answer.text]).toEqual([
+        type,
+        status,
+        expect.stringContaining("not UTF-8"),
+      ]);
+    }
     expect(await members()).toEqual({ members: ["Zoë"], cursor: null });
-    const wrong = await add(Buffer.from(body, "latin1"), json);
-    expect([wrong.status, wrong.text]).toEqual([400, expect.stringContaining("is not UTF-8 (byte 0xEB")]);
-    expect((await add(Buffer.from(body), `${json}; charset=nonsense`)).status).toBe(400);
     const stored = await endpoint.ask("PUT", "/default/keys/x", Buffer.from('"Zoë"', "latin1"), {
       "content-type": json,
     });
