@@ -85,7 +85,7 @@ export function toForwarded<Spec extends NumberedCall["spec"]>(
   };
 }
 
-/** The catalog from which a topology comes. Absent before `SINCE.catalogChecks`. */
+/** The catalog from which a topology comes. */
 export interface CatalogState {
   readonly version: number;
   /** The node has just caught up. Only then does it mean anything that a keyspace is missing. */
@@ -101,7 +101,7 @@ export interface Topology {
   readonly sites?: ReadonlyMap<NodeId, Site>;
   /** The node that sent this topology. */
   readonly toldBy?: NodeId;
-  /** Identifies the cluster. Older nodes omit it. */
+  /** Identifies the cluster. */
   readonly cluster?: number;
   /** As in `WireTopology`. */
   readonly clusterVersion?: number | undefined;

@@ -153,6 +153,7 @@ export class FakeCluster {
   latency = 0;
   /** With another one, it is another cluster for clients. */
   tag = 1;
+  clusterVersion: number | undefined = PEER_VERSION;
   /** Requests as they reached a node, in order. */
   readonly seen: { readonly node: NodeId; readonly request: ClientRequest }[] = [];
   /** What no client may ever do. */
@@ -241,7 +242,7 @@ export class FakeCluster {
         leader: this.#shards.get(group)!.leader,
       })),
     }));
-    return { nodes: NODES, keyspaces, cluster: this.tag };
+    return { nodes: NODES, keyspaces, cluster: this.tag, clusterVersion: this.clusterVersion };
   }
 
   connect(): ClientTransport {

@@ -30,6 +30,23 @@ describe("opening", () => {
     expect(cluster.scheduler.pending).toBe(0);
   });
 
+  test.each([undefined, 11])("refuses a cluster of version %s, and creates nothing", async (version) => {
+    const cluster = new FakeCluster(1, {});
+    cluster.clusterVersion = version;
+    await expect(open(cluster, { keyspaces: { hits: counter() }, ensure: true })).rejects.toEqual(
+      refused("upgrade-pending", "Upgrade all nodes to Kvorum 1.3.0 or later"),
+    );
+    expect(cluster.topology().keyspaces.map(({ name }) => name)).not.toContain("hits");
+  });
+
+  test("waits for a cluster that is about to finish its upgrade", async () => {
+    const cluster = new FakeCluster(1, { hits: 1 });
+    cluster.clusterVersion = 11;
+    cluster.scheduler.after(1500, () => (cluster.clusterVersion = 12));
+    const db = await open(cluster, { keyspaces: { hits: counter() } });
+    expect(await passing(cluster, db.hits.increment("home"))).toBe(1);
+  });
+
   test("names all keyspaces that are missing, in one definite error", async () => {
     const cluster = new FakeCluster(1, { hits: 1 });
     const keyspaces = { accounts: register(), hits: counter(), tags: set<string>() };

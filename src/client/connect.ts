@@ -188,7 +188,8 @@ const DEFAULT_OPEN_TIMEOUT_MS = 10_000;
 
 /**
  * Opens a client over a transport and takes ownership of it. Throws a definite `contradiction` that lists
- * every difference between `keyspaces` and the cluster's catalog, or `unreachable`. `transportOptions` names
+ * every difference between `keyspaces` and the cluster's catalog, `unreachable`, or `upgrade-pending`.
+ * `transportOptions` names
  * the entries of `options` that belong to the transport.
  */
 export async function openClient<const K extends Keyspaces = Record<never, never>>(

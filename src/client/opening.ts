@@ -1,17 +1,20 @@
 /**
- * Client startup: waits until the keyspaces exist, match their declarations and, if just created, have
- * leaders.
+ * Client startup: waits until the cluster has a supported version, and the keyspaces exist, match their
+ * declarations and, if just created, have leaders.
  */
 import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 import type { Topology } from "../api/transport.ts";
 import { ERRORS, type ErrorCode, KvorumError } from "../core/errors.ts";
 import type { Millis } from "../core/replication/machine.ts";
-import type { TimerHandle } from "../core/world.ts";
+import { OLDEST_PEER_VERSION, type TimerHandle } from "../core/world.ts";
 import { type Declarations, drift, isServed, missing } from "./catalog.ts";
 import type { ClientDriver } from "./driver.ts";
 
 /** How often the topology is asked for while something is waited for. */
 const POLL_MS = 50;
+const TOO_OLD =
+  `This client needs cluster version ${OLDEST_PEER_VERSION}. ` +
+  "Upgrade all nodes to Kvorum 1.3.0 or later, and finish that upgrade, before the programs.";
 /** Part of the message, since a program that fails to start prints no hint. */
 const ASK_ADMIN = " Connect once as an admin, and grant this user a role in it.";
 
@@ -29,11 +32,13 @@ export async function opened(
   const declared = Object.fromEntries(Object.entries(all).filter(([, each]) => !("stored" in each)));
   const deadline = driver.clock.now() + timeout;
   for (const name of Object.keys(declared)) driver.declared.add(name);
-  let first = await topologyWhere(driver, deadline, () => true, "unreachable");
+  await topologyWhere(driver, deadline, () => true, ["unreachable"]);
+  // Nodes commit to a version about a second after all have started with it.
+  let first = await topologyWhere(driver, deadline, isSupported, ["upgrade-pending", TOO_OLD]);
   const isConclusive = (topology: Topology): boolean =>
     topology.catalog?.isCurrent !== false || missing(declared, topology).length === 0;
   if (!ensure && !isConclusive(first))
-    first = await topologyWhere(driver, deadline, isConclusive, "no-leader", true);
+    first = await topologyWhere(driver, deadline, isConclusive, ["no-leader"], true);
   refuseDrift(declared, first);
   const wanted = missing(declared, first);
   if (wanted.length === 0) return;
@@ -48,8 +53,11 @@ export async function opened(
   const isReady = (topology: Topology): boolean =>
     missing(declared, topology).length === 0 && isServed(declared, topology);
   // Another client may have been faster, with other options.
-  refuseDrift(declared, await topologyWhere(driver, deadline, isReady, "no-leader"));
+  refuseDrift(declared, await topologyWhere(driver, deadline, isReady, ["no-leader"]));
 }
+
+/** The client's only check of versions: the rest of it uses whatever this version has. */
+const isSupported = ({ clusterVersion = 0 }: Topology): boolean => clusterVersion >= OLDEST_PEER_VERSION;
 
 function refuseDrift(declared: Declarations, topology: Topology): void {
   const error = drift(declared, topology);
@@ -61,7 +69,7 @@ function topologyWhere(
   driver: ClientDriver,
   deadline: Millis,
   suits: (topology: Topology) => boolean,
-  otherwise: ErrorCode,
+  otherwise: ConstructorParameters<typeof KvorumError>,
   confirms = false,
 ): Promise<Topology> {
   return new Promise((resolve, reject) => {
@@ -89,7 +97,7 @@ function topologyWhere(
       timer = driver.clock.setTimer(Math.min(POLL_MS, Math.max(0, left)), () => {
         if (left <= 0) {
           stop();
-          reject(new KvorumError(otherwise));
+          reject(new KvorumError(...otherwise));
           return;
         }
         driver.transport.refresh();

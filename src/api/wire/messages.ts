@@ -39,14 +39,11 @@ export interface WireTopology {
   readonly self: NodeId | null;
   readonly nodes: readonly TopologyNode[];
   readonly keyspaces: readonly KeyspaceInfo[];
-  /** Identifies the cluster (`clusterTag`). Older nodes omit it. */
+  /** Identifies the cluster (`clusterTag`). Absent while the node founds or joins one. */
   readonly cluster?: number;
-  /** All nodes understand a `traceparent` in a request. */
+  /** Without it, a client of 1.4.0 sends no `traceparent`. */
   readonly takesTraces?: boolean;
-  /**
-   * The version that all nodes have committed to; absent before 5. A node hangs up on a command that it does
-   * not know.
-   */
+  /** The version that all nodes have committed to. Nodes before 0.3.0 omit it, and the client refuses them. */
   readonly clusterVersion?: number | undefined;
   readonly catalog?: CatalogState | undefined;
   /** After a change, a node follows the client's next message with a topology. */
@@ -67,9 +64,9 @@ export type ClientMessage<Operation = WireOperation> =
       readonly from: number | null;
       /** The prefix in internal form: outside the default keyspace it includes the keyspace name. */
       readonly prefix: Uint8Array;
-      /** Only for keyspaces that are placed by range: older nodes do not know it. */
+      /** Only for keyspaces that are placed by range. */
       readonly crossings?: boolean;
-      /** As in `WatchOptions`. Sent only for keyspaces that were resharded, likewise. */
+      /** As in `WatchOptions`. Sent only for keyspaces that were resharded. */
       readonly shards?: number;
     }
   /** The client has consumed a page of events, so the node may send the next. */

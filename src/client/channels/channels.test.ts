@@ -29,11 +29,10 @@ const keyspaces = {
 };
 
 /** A client whose link leads to the host that the test says, and breaks when the test says so. */
-async function clientAt(story: Story, host: string, clusterVersion = 5) {
+async function clientAt(story: Story, host: string) {
   const { scheduler, random } = story.cluster;
   const way = {
     host,
-    clusterVersion,
     unsentBytes: 0,
     answers: true,
     lose: (): void => undefined,
@@ -42,8 +41,7 @@ async function clientAt(story: Story, host: string, clusterVersion = 5) {
   let tell = (): void => undefined;
   const transport: ClientTransport = {
     listen(listener) {
-      tell = () =>
-        listener.onTopology({ nodes: [nodeId(1)], keyspaces: [], clusterVersion: way.clusterVersion });
+      tell = () => listener.onTopology({ nodes: [nodeId(1)], keyspaces: [], clusterVersion: PEER_VERSION });
       scheduler.after(1, tell);
     },
     refresh: () => void scheduler.after(1, tell),
@@ -303,26 +301,4 @@ test("a signal, leaving the loop and closing the client end subscriptions at the
   await expect(unsent).rejects.toMatchObject({ code: "aborted", definite: true });
   await expect(all[2]!.next()).rejects.toThrow("The client is closed.");
   await expect(db.plain.subscribe().started()).rejects.toThrow("The client is closed.");
-});
-
-test("nothing is sent to a cluster of an older version, until it is upgraded", async () => {
-  const { story, run } = scene();
-  const { db, way } = await clientAt(story, "n1", 4);
-  await expect(run(db.plain.publish(1))).rejects.toMatchObject({ code: "upgrade-pending" });
-  await expect(run(db.plain.subscribe().started())).rejects.toMatchObject({ code: "upgrade-pending" });
-  expect(story.host("n1").node!.channels.describe().epoch).toBe(0);
-  way.clusterVersion = 5;
-  expect(await run(db.plain.publish(1))).toBe(0);
-});
-
-test("the client waits for a new cluster to commit its version, each time it meets one", async () => {
-  const { story, run, pass } = scene();
-  const { db, way, moveTo } = await clientAt(story, "n1", 4);
-  for (const next of ["n2", "n3"]) {
-    story.cluster.scheduler.after(1000, () => (way.clusterVersion = 5));
-    expect(await run(db.plain.publish(1))).toBe(0);
-    await pass(2000);
-    way.clusterVersion = 4;
-    moveTo(next);
-  }
 });

@@ -22,7 +22,6 @@ import { CodecError } from "../../core/bytes.ts";
 import { KvorumError, mayPass } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { ClientDriver } from "../driver.ts";
 import { closedError } from "../errors.ts";
@@ -35,12 +34,9 @@ export interface ConnectionUser {
   onAnswer(answer: Answer): void;
   /** `isOrderly`: the node has confirmed that it published none of the unanswered messages. */
   onLost(isOrderly: boolean): void;
-  /** No node will serve this client: it is closed or refused, or the cluster is too old. */
+  /** No node will serve this client: it is closed or refused. */
   onFailed(error: KvorumError): void;
 }
-
-/** Nodes commit to a version about a second after all have started with it. */
-const UPGRADE_GRACE_MS = 2_000;
 
 /** Not a field of the driver: programs without channels do not bundle this. */
 const CONNECTIONS = new WeakMap<ClientDriver, ChannelConnection>();
@@ -62,7 +58,6 @@ export class ChannelConnection {
   #isIdle = true;
   #timer: TimerHandle | null = null;
   #failures = 0;
-  #tooOldSince: Millis | null = null;
   #lastId = 0;
 
   constructor(driver: ClientDriver) {
@@ -108,17 +103,12 @@ export class ChannelConnection {
   }
 
   #open(): void {
-    const { transport, topology, clock } = this.driver;
+    const { transport } = this.driver;
     const node = (this.#node = this.#choose());
     if (this.#users.size === 0) this.#isIdle = true;
     else if (transport.channels === undefined)
       this.#fail(new KvorumError("bad-request", "This client's transport does not carry channels."));
-    else if ((topology?.clusterVersion ?? 0) < SINCE.channels) {
-      this.#tooOldSince ??= clock.now();
-      this.driver.transport.refresh();
-      if (clock.now() - this.#tooOldSince < UPGRADE_GRACE_MS) this.#openAfter(UPGRADE_GRACE_MS / 10);
-      else this.#fail(new KvorumError("upgrade-pending", TOO_OLD));
-    } else if (node === null) this.#lose(false);
+    else if (node === null) this.#lose(false);
     else {
       const { generation } = this;
       transport.channels(node, {
@@ -147,7 +137,6 @@ export class ChannelConnection {
 
   #onOpen(link: ChannelLink): void {
     this.#link = link;
-    this.#tooOldSince = null;
     for (const user of this.#copyOfUsers()) user.onOpen();
   }
 
@@ -191,7 +180,6 @@ export class ChannelConnection {
 
   #fail(error: KvorumError): void {
     this.#isIdle = true;
-    this.#tooOldSince = null;
     for (const user of this.#copyOfUsers()) user.onFailed(error);
   }
 
@@ -200,7 +188,3 @@ export class ChannelConnection {
     return new Set(this.#users.values());
   }
 }
-
-const TOO_OLD =
-  "A node of the cluster runs a version of Kvorum without channels for the typed client. " +
-  "Until all are upgraded, use PUBLISH and SUBSCRIBE of a Redis client.";

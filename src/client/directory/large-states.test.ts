@@ -1,6 +1,5 @@
 /** States that exceed the keyspace's limit for values (src/data/types/directory/SPEC.md, D10). */
 import { expect, test } from "vitest";
-import { SINCE } from "../../core/versions.ts";
 import { passing } from "../cluster.testkit.ts";
 import type { Codec } from "../schema/codec.ts";
 import { Scene } from "./scene.testkit.ts";
@@ -19,17 +18,16 @@ async function begin(scene: Scene) {
   return { scene, a, rooms };
 }
 
-const play =
-  (peerVersion: number, story: (begun: Awaited<ReturnType<typeof begin>>) => Promise<void>) => () => {
-    const scene = new Scene({ nodes: 1, defaultShards: 1, peerVersion });
-    scene.createKeyspace({ name: "counts", shards: 1 });
-    scene.admin("n1", { type: "keyspace-alter", name: "default", limits: { maxValueBytes: 1000 } });
-    return passing(scene.cluster, begin(scene).then(story));
-  };
+const play = (story: (begun: Awaited<ReturnType<typeof begin>>) => Promise<void>) => () => {
+  const scene = new Scene({ nodes: 1, defaultShards: 1 });
+  scene.createKeyspace({ name: "counts", shards: 1 });
+  scene.admin("n1", { type: "keyspace-alter", name: "default", limits: { maxValueBytes: 1000 } });
+  return passing(scene.cluster, begin(scene).then(story));
+};
 
 test(
   "a key with too large a state is neither moved nor shared, and keeps its state",
-  play(SINCE.keptStates, async ({ scene, a, rooms }) => {
+  play(async ({ scene, a, rooms }) => {
     expect(await rooms.move("k", "b")).toMatchObject({ name: "a" });
     expect(await rooms.share("k", 2)).toMatchObject([{ name: "a" }]);
     await scene.sleep(15_000);
@@ -40,18 +38,10 @@ test(
 );
 
 test.each([0, 5, 20, 500])("a drain %i ms after a move ends, and counts the key as orphaned", (after) =>
-  play(SINCE.keptStates, async ({ scene, a, rooms }) => {
+  play(async ({ scene, a, rooms }) => {
     await Promise.all([rooms.move("k", "b"), scene.sleep(after).then(() => a.serving.drain())]);
     expect(await scene.visit(rooms, "k")).toBe(1);
     expect(String(a.errors.at(-1))).toContain("moves without it");
     expect((await rooms.info()).totals).toMatchObject({ moved: 0, orphaned: 1 });
   })(),
-);
-
-test(
-  "on nodes of 0.5.0 the key moves, and its server keeps its lease",
-  play(SINCE.keptStates - 1, async ({ a, rooms }) => {
-    expect(await rooms.move("k", "b")).toMatchObject({ name: "b" });
-    expect(a.errors).toMatchObject([{ code: "too-large" }]);
-  }),
 );

@@ -176,7 +176,7 @@ export class Member {
     const { ttl, margin, load } = this.#terms;
     const sentAt = clock.now();
     const lost = this.#lease;
-    const resume = this.#former.size > 0 && this.#remote.canResume;
+    const resume = this.#former.size > 0;
     const asked = Math.max(ttl, this.#terms.watchedTtl?.() ?? 0);
     const call = directoryCalls.join({ ...this.#terms, ttl: asked, load: load?.(0), lost: lostId, resume });
     this.#remote.send(call, (result) => {

@@ -4,7 +4,6 @@
 import type { DirectoryCall } from "../../api/types/directory/calls.ts";
 import type { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { ClientDriver } from "../driver.ts";
 import { plainCall } from "../machine/call.ts";
 import { encodeText } from "../calls/utf8.ts";
@@ -41,14 +40,6 @@ export class Remote {
     const isKnown =
       this.#hasUsedKeyspace || driver.declared.has(prefix) || driver.keyspace(prefix) !== undefined;
     return isKnown || driver.topology === null ? prefix : "default";
-  }
-
-  get canResume(): boolean {
-    return (this.driver.topology?.clusterVersion ?? 0) >= SINCE.resumedLeases;
-  }
-
-  get canKeep(): boolean {
-    return (this.driver.topology?.clusterVersion ?? 0) >= SINCE.keptStates;
   }
 
   get maxValueBytes(): number {

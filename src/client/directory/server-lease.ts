@@ -177,14 +177,12 @@ export class ServerLease {
     const { state, ...rest } = release;
     const limit = this.#remote.maxValueBytes;
     if (state === undefined || state.length <= limit) return release;
-    const { canKeep } = this.#remote;
-    const keep = mayStay && canKeep;
-    if (keep) this.#kept.set(key, state);
+    if (mayStay) this.#kept.set(key, state);
     const sizes = `The state of ${JSON.stringify(key)} has ${state.length} bytes, and the keyspace takes ${limit}`;
     this.#listener.onError(
-      new KvorumError("too-large", `${sizes}: the key ${keep ? "stays here" : "moves without it"}.`),
+      new KvorumError("too-large", `${sizes}: the key ${mayStay ? "stays here" : "moves without it"}.`),
     );
-    return { ...rest, keep, lost: canKeep && !keep };
+    return { ...rest, keep: mayStay, lost: !mayStay };
   }
 
   #withKeptState(order: Order): Order {

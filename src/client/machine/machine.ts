@@ -281,7 +281,7 @@ export class ClientMachine {
    */
   #doubtTopology(call: Call, error: KvorumError): void {
     call.missingSince ??= this.#now;
-    const needsProof = error.code === "unknown-keyspace" && this.#routes!.checksCatalog;
+    const needsProof = error.code === "unknown-keyspace";
     if (
       (needsProof ? this.#confirmedAt : this.#topologyAt) >=
       call.missingSince + this.#options.refreshInterval

@@ -21,14 +21,11 @@ export class Routes {
   readonly #leaderless: ReadonlySet<GroupId>;
   readonly #readingLocally: ReadonlySet<GroupId>;
   readonly nodes: readonly NodeId[];
-  /** The cluster has reached `SINCE.catalogChecks`. */
-  readonly checksCatalog: boolean;
   readonly #newestGroup: number;
   readonly #declared: ReadonlySet<string>;
 
   constructor(topology: Topology, declared: ReadonlySet<string>) {
     this.#declared = declared;
-    this.checksCatalog = topology.catalog !== undefined;
     this.nodes = topology.nodes;
     this.#keyspaces = new Map(topology.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     this.#shards = new Map(
@@ -126,9 +123,9 @@ export class Routes {
     return groups;
   }
 
-  /** The shards of a transaction besides its decider, for nodes that check them. */
+  /** The shards of a transaction besides its decider. */
   otherGroups(target: Target, decider: GroupId): readonly GroupId[] | undefined {
-    if (target.kind === "group" || !this.checksCatalog) return undefined;
+    if (target.kind === "group") return undefined;
     // Nodes up to 1.4.0 suspect a request without them of having missed a drop.
     if (target.kind === "keys") return target.meansKeyspace === true ? [] : undefined;
     const groups = this.groupsOf(target.keys);

@@ -9,53 +9,50 @@ import { ClientStory } from "../simulated.testkit.ts";
 const keyspaces = { jobs: queue<number>(), sums: counter() };
 type Taken = Job<number, unknown, Transaction<typeof keyspaces>>;
 
-test.each([4, PEER_VERSION])(
-  "under cluster version %i, commits that come together share a transaction, and each has its own outcome",
-  (peerVersion) => {
-    const story = new ClientStory({ defaultShards: 1, peerVersion });
-    const write = vi.spyOn(Caller.prototype, "write");
-    onTestFinished(() => write.mockRestore());
-    const nextSecond = (): Promise<void> => story.sleep(1000 - (story.cluster.scheduler.now() % 1000));
-    const adding = (job: Taken): Promise<number> =>
-      job.commit((tx) => {
-        tx.sums.increment("all", 10 ** job.data);
-        return job.data;
+test("commits that come together share a transaction, and each has its own outcome", () => {
+  const story = new ClientStory({ defaultShards: 1 });
+  const write = vi.spyOn(Caller.prototype, "write");
+  onTestFinished(() => write.mockRestore());
+  const nextSecond = (): Promise<void> => story.sleep(1000 - (story.cluster.scheduler.now() % 1000));
+  const adding = (job: Taken): Promise<number> =>
+    job.commit((tx) => {
+      tx.sums.increment("all", 10 ** job.data);
+      return job.data;
+    });
+
+  async function tell(): Promise<void> {
+    const { db } = await story.open({ keyspaces, ensure: true, timeout: 60_000 });
+    const take = async (): Promise<Taken[]> => {
+      await db.jobs.enqueueMany([0, 1, 2, 3].map((data) => ({ data })));
+      const consumer = db.jobs.consume({ concurrency: 4 });
+      const jobs: Taken[] = [];
+      while (jobs.length < 4) jobs.push((await consumer.next()).value!);
+      void consumer.stop();
+      return jobs;
+    };
+
+    const whole = await take();
+    expect(await Promise.all(whole.map(adding))).toEqual([0, 1, 2, 3]);
+    expect(write.mock.calls.filter(([, { kind }]) => kind === "transaction")).toHaveLength(1);
+    expect(await Promise.all(whole.map(({ id }) => db.jobs.result(id)))).toEqual([0, 1, 2, 3]);
+
+    const withoutThird = await take();
+    await db.jobs.remove(withoutThird[2]!.id);
+    const outcomes = withoutThird.map((job) => adding(job).catch(({ code }: { code: string }) => code));
+    expect([await Promise.all(outcomes), await db.sums.get("all")]).toEqual([[0, 1, "fenced", 3], 2122]);
+
+    // Commits that read what the others write must not lose updates.
+    const counting = (job: Taken): Promise<void> =>
+      job.commit(async (tx) => {
+        const count = await tx.sums.get("read");
+        await nextSecond();
+        tx.sums.set("read", count + 1);
       });
-
-    async function tell(): Promise<void> {
-      const { db } = await story.open({ keyspaces, ensure: true, timeout: 60_000 });
-      const take = async (): Promise<Taken[]> => {
-        await db.jobs.enqueueMany([0, 1, 2, 3].map((data) => ({ data })));
-        const consumer = db.jobs.consume({ concurrency: 4 });
-        const jobs: Taken[] = [];
-        while (jobs.length < 4) jobs.push((await consumer.next()).value!);
-        void consumer.stop();
-        return jobs;
-      };
-
-      const whole = await take();
-      expect(await Promise.all(whole.map(adding))).toEqual([0, 1, 2, 3]);
-      expect(write.mock.calls.filter(([, { kind }]) => kind === "transaction")).toHaveLength(1);
-      expect(await Promise.all(whole.map(({ id }) => db.jobs.result(id)))).toEqual([0, 1, 2, 3]);
-
-      const withoutThird = await take();
-      await db.jobs.remove(withoutThird[2]!.id);
-      const outcomes = withoutThird.map((job) => adding(job).catch(({ code }: { code: string }) => code));
-      expect([await Promise.all(outcomes), await db.sums.get("all")]).toEqual([[0, 1, "fenced", 3], 2122]);
-
-      // Commits that read what the others write must not lose updates.
-      const counting = (job: Taken): Promise<void> =>
-        job.commit(async (tx) => {
-          const count = await tx.sums.get("read");
-          await nextSecond();
-          tx.sums.set("read", count + 1);
-        });
-      await Promise.all((await take()).map(counting));
-      expect(await db.sums.get("read")).toBe(4);
-    }
-    return passing(story.cluster, tell());
-  },
-);
+    await Promise.all((await take()).map(counting));
+    expect(await db.sums.get("read")).toBe(4);
+  }
+  return passing(story.cluster, tell());
+});
 
 test("a commit that needs a shard which is down does not fail those that came with it", () => {
   const story = new ClientStory({ defaultShards: 1, peerVersion: PEER_VERSION });

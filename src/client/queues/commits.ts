@@ -76,11 +76,11 @@ export class JobCommits {
   /** Acknowledges all jobs in one command, unless the order could matter to other calls. */
   #callsOf(commits: readonly Commit[]): Commit["calls"] {
     const calls = commits.flatMap((commit) => commit.calls);
-    const { key, isUpgraded } = this.#remote;
+    const { key } = this.#remote;
     const name = binaryString(key);
     const isOfQueue = ({ args }: ClientCommand): boolean => binaryString(args[0]!) === name;
     const acks = calls.filter(isOfQueue);
-    if (!isUpgraded || acks.length === 1 || acks.some((ack) => ack.name !== "queue.ack")) return calls;
+    if (acks.length === 1 || acks.some((ack) => ack.name !== "queue.ack")) return calls;
     const all: ClientCommand = {
       name: "queue.ackall",
       args: [key, ...acks.flatMap(({ args }) => args.slice(1))],

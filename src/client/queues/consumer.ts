@@ -343,7 +343,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
   /** The acknowledgements come first, as they may unblock the next job of a group. */
   #acknowledgeAndTake(wanted: { count: number; lease: Millis }): Promise<Taken> {
     const { acks, remote, write } = this.#worker;
-    if (!acks.isEmpty && remote.isUpgraded)
+    if (!acks.isEmpty)
       return new Promise((resolve) =>
         acks.flush((all) => {
           // Stopping does not abort this write, as its acknowledgements have to arrive.
@@ -352,7 +352,6 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
           return taken.then(({ held }) => held);
         }),
       );
-    acks.flush();
     const options = { ...WRITING, signal: this.#stopping.signal, [KEEPS_OUTCOME]: true };
     return remote.write(queueCalls.take(wanted), options);
   }

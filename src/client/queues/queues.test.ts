@@ -1,8 +1,7 @@
-import { expect, expectTypeOf, test, vi } from "vitest";
+import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
 import { type ConsumeOptions, type Database, type Job, queue } from "../../entries/client.ts";
 import { FakeCluster, NO_FAULTS, passing } from "../cluster.testkit.ts";
-import { RemoteQueue } from "./remote.ts";
 
 const keyspaces = {
   jobs: queue<number>({ defaults: { backoff: 10, attempts: 3 } }),
@@ -184,17 +183,13 @@ test("a commit that fails is never followed by an acknowledgement, even if the h
     await expect(db.jobs.result(id)).rejects.toThrow("no stock");
   }));
 
-test.each([4, 5])(
-  "under cluster version %i, a job costs one write if acknowledge and take can be combined",
-  (version) =>
-    told(async (db, story) => {
-      vi.spyOn(RemoteQueue.prototype, "isUpgraded", "get").mockReturnValue(version === 5);
-      const added = await db.jobs.enqueueMany(numbers(10));
-      story.work(db, {}, ({ data }) => data);
-      expect(await db.jobs.result(added[9]!.id)).toBe(9);
-      expect([story.sent("queue.next"), story.sent("queue.mack")]).toEqual(version === 5 ? [10, 0] : [0, 10]);
-    }).finally(() => vi.restoreAllMocks()),
-);
+test("a job costs one write, which acknowledges it and takes the next", () =>
+  told(async (db, story) => {
+    const added = await db.jobs.enqueueMany(numbers(10));
+    story.work(db, {}, ({ data }) => data);
+    expect(await db.jobs.result(added[9]!.id)).toBe(9);
+    expect([story.sent("queue.next"), story.sent("queue.mack")]).toEqual([10, 0]);
+  }));
 
 test("a result that cannot be stored is reported, and the work is not repeated", () =>
   told(async (db, story) => {

@@ -9,7 +9,6 @@ import type { Names } from "../schema/names.ts";
 import type { Target } from "../machine/call.ts";
 import type { Values } from "../schema/values.ts";
 import type { ClientOperation } from "../../api/transport.ts";
-import { SINCE } from "../../core/versions.ts";
 
 /** What the declaration of a queue says about its jobs. */
 export interface Declared<In, Out, Result> {
@@ -42,11 +41,6 @@ export class RemoteQueue {
 
   get maxValueBytes(): number {
     return this.caller.driver.keyspace(this.names.keyspace)?.limits.maxValueBytes ?? Infinity;
-  }
-
-  /** Whether all nodes know the commands that acknowledge jobs together with other work. */
-  get isUpgraded(): boolean {
-    return (this.caller.driver.topology?.clusterVersion ?? 0) >= SINCE.combinedAcks;
   }
 
   read<R>(call: Call<R>, options?: ReadOptions): Promise<R> {

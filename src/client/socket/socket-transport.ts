@@ -66,7 +66,6 @@ export class SocketTransport implements ClientTransport {
   #asking = false;
   #round: ReturnType<typeof setTimeout> | null = null;
   #trimming: ReturnType<typeof setInterval> | undefined;
-  #takesTraces = false;
   /** Refused connections since a node last accepted the client. */
   #refusals = 0;
   #hasLostLink = false;
@@ -112,12 +111,8 @@ export class SocketTransport implements ClientTransport {
   };
 
   send(node: NodeId, request: ClientRequest, done: ReplyListener): void {
-    const understood =
-      this.#takesTraces || request.traceparent === undefined
-        ? request
-        : { ...request, traceparent: undefined };
     this.#whenAttached(node, {
-      start: (link) => link.request(toForwarded(understood, this.#numberOf), done),
+      start: (link) => link.request(toForwarded(request, this.#numberOf), done),
       fail: ({ code, detail }) => done(failureOf(code, detail), null, null),
     });
   }
@@ -300,7 +295,6 @@ export class SocketTransport implements ClientTransport {
 
   #onTopology(topology: WireTopology): void {
     const { nodes } = topology;
-    this.#takesTraces = topology.takesTraces === true;
     this.#asking = false;
     this.#refusals = 0;
     if (this.#closed) return;

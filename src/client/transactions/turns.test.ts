@@ -1,7 +1,6 @@
 /** Transactions that want the same keys, on whole nodes in virtual time. */
 import { expect, test } from "vitest";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { counter, type TransactionOptions } from "../../entries/client.ts";
 import { passing } from "../cluster.testkit.ts";
 import { ClientStory } from "../simulated.testkit.ts";
@@ -13,8 +12,8 @@ class Shop extends ClientStory {
   runs = 0;
   readonly #choice: Pick<KeyspaceDeclaration, "replication">;
 
-  constructor(choice: Pick<KeyspaceDeclaration, "replication"> = {}, peerVersion = PEER_VERSION) {
-    super({ defaultShards: 1, peerVersion });
+  constructor(choice: Pick<KeyspaceDeclaration, "replication"> = {}) {
+    super({ defaultShards: 1 });
     this.#choice = choice;
     for (const name of ["stock", "sold"])
       this.admin("n1", { type: "keyspace-create", spec: { name, shards: 1, ...choice } });
@@ -187,10 +186,4 @@ test("the queue of conflicting transactions survives the loss of the leader", as
   const { sold } = await passing(shop.cluster, shop.rush(3, 60));
   expect(sold).toBe(60);
   expect(shop.runs).toBeLessThanOrEqual(130);
-});
-
-test("before all nodes are upgraded, transactions pause at random instead", async () => {
-  const shop = new Shop({}, 4);
-  expect((await passing(shop.cluster, shop.rush(2, 10))).sold).toBe(10);
-  expect(shop.runs).toBeGreaterThan(20);
 });

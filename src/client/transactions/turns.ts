@@ -4,7 +4,6 @@ import { notYetOf, waiterNames } from "../../api/types/list/turns.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { Bounds } from "../calls/options.ts";
@@ -39,9 +38,9 @@ export class Turns {
     this.#caller = caller;
   }
 
-  /** Whether turns are available: not on older nodes, nor after a refusal, as from an etcd keyspace. */
+  /** Whether turns are available: not after a refusal, as from an etcd keyspace. */
   get areOffered(): boolean {
-    return !this.#wasRefused && (this.#caller.driver.topology?.clusterVersion ?? 0) >= SINCE.turns;
+    return !this.#wasRefused;
   }
 
   get isEmpty(): boolean {

@@ -2,7 +2,7 @@
  * The revision of a keyspace watch: one revision per shard, as a string that the application stores to
  * resume. The format is `first group | revision of shard 0 | revision of shard 1 | …`, each in base 36; the
  * group distinguishes a keyspace from a dropped one of the same name. The cluster's tag follows after a dot,
- * except from older clients and nodes.
+ * except for etcd, and in revisions that early releases have stored.
  */
 import type { ShardInfo } from "../../api/keyspaces.ts";
 import type { Topology } from "../../api/transport.ts";

@@ -122,10 +122,10 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   #waiting: number[] = [];
   #taken: (number | null)[] = [];
   readonly #buffer: Waiting<T>[] = [];
-  /** The cluster of these positions; undefined while only older nodes have answered. */
+  /** The cluster of these positions; undefined for a keyspace in etcd. */
   #cluster: number | undefined;
   /**
-   * Set if `from` belongs to another cluster, or was merged for an older client. The watch then only fetches
+   * Set if `from` belongs to another cluster, or was merged for a client before 0.4.0. The watch then only fetches
    * the current revision for its error.
    */
   #isForeign = false;
@@ -171,7 +171,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
       options.from === undefined || this.#isForeign
         ? null
         : decodeRevision(shards, options.from, layout?.homes);
-    // The merged revisions of older clients say nothing of single shards.
+    // The merged revisions that clients before 0.4.0 have stored say nothing of single shards.
     this.#isForeign ||= given?.some((position) => position >= MERGED_REVISIONS) === true;
     const from = this.#isForeign ? null : given;
     this.#present = from === null ? present : undefined;

@@ -162,17 +162,13 @@ test("a node continues the traces of HTTP callers, and of typed clients once all
   });
   const sent = (): string => received.map(({ body }) => body).join("");
   await expect.poll(sent).toContain(`"parentSpanId":"${SPAN.spanId}"`);
-  for (const takesTraces of [false, true]) {
-    vi.spyOn(server.node, "takesTraces", "get").mockReturnValue(takesTraces);
-    const db = await connect(`kvorum://${server.addresses.resp}`, {
-      keyspaces: { hits: counter({ shards: 1 }) },
-      ensure: true,
-      traceparent: () => `00-${SPAN.traceId}-${(takesTraces ? "a" : "b").repeat(16)}-01`,
-    });
-    await db.hits.get("secret").finally(() => db.close());
-  }
+  const db = await connect(`kvorum://${server.addresses.resp}`, {
+    keyspaces: { hits: counter({ shards: 1 }) },
+    ensure: true,
+    traceparent: () => `00-${SPAN.traceId}-${"a".repeat(16)}-01`,
+  });
+  await db.hits.get("secret").finally(() => db.close());
   await expect.poll(sent).toContain(`"parentSpanId":"${"a".repeat(16)}"`);
-  expect(sent()).not.toContain("b".repeat(16));
   expect(sent()).not.toContain("secret");
   await expect.poll(() => server.node.metrics().counters["spans_exported_total"]).toBeGreaterThan(0);
 });

@@ -23,7 +23,7 @@ test.each([undefined, true])(
     const lease = new BackendLease(
       { name: "a", url: "a" } as never,
       { probe: async () => world.health } as never,
-      { ask, canResume: true } as never,
+      { ask } as never,
       { ttl: 5000, health: "/", keepRoutes } as never,
       { info: vi.fn(), warn: vi.fn() } as never,
     );

@@ -124,7 +124,7 @@ export class BackendLease {
             ...this.#backend,
             ttl,
             instance: INSTANCE,
-            resume: this.#mayResume && this.#remote.canResume,
+            resume: this.#mayResume,
           }),
     );
     if (granted.lease !== this.id) this.#cursor = 0;

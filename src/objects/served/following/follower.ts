@@ -28,7 +28,7 @@ import {
 export const MAX_SILENCE_MS = HEARTBEAT_MS + 3_000;
 export const RETRY_MS = 1_000;
 /** Besides outages, the errors that a deploy or a lower load ends. */
-const PASSING: ReadonlySet<string> = new Set(["no-server", "upgrade-pending", "overloaded"]);
+const PASSING: ReadonlySet<string> = new Set(["no-server", "overloaded"]);
 
 export const passes = (error: KvorumError): boolean => isTransient(error) || PASSING.has(error.code);
 

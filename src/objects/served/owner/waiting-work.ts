@@ -2,7 +2,6 @@
 import type { Backlog } from "../../../api/objects/tables.ts";
 import { type Cause, OVERDUE_MS, timerText } from "../../../api/objects/waiting.ts";
 import { plural } from "../../../core/text/plural.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
 import type { Backend } from "../base/backend.ts";
@@ -131,9 +130,6 @@ export class WaitingWork {
     { cause, reason }: Why,
     since = Infinity,
   ): void {
-    const { driver } = this.#host.caller;
-    // Nodes do not announce that they have been upgraded.
-    if ((driver.topology?.clusterVersion ?? 0) < SINCE.waitingWork) return void driver.transport.refresh();
     const position = this.#positionOf(kind, key);
     since = Math.floor(Math.min(since, this.#host.time()));
     if (position !== undefined)

@@ -9,7 +9,6 @@ import {
 } from "../../../api/objects/tables.ts";
 import { synchronous } from "../../../client/user-code.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import { refusal } from "../../state/errors.ts";
@@ -63,15 +62,6 @@ export const addedKey = (number: number): string =>
 /** The next number for `add` once this key is in use, so that rows which are copied in are never replaced. */
 export const nextAfter = (next: number, key: string): number =>
   ADDED_KEY.test(key) ? Math.max(next, Number(key) + 1) : next;
-
-/** An object with rows could not be loaded from a cluster that lacks the command to read them. */
-const lacksTables = ({ caller }: Backend): boolean =>
-  (caller.driver.topology?.clusterVersion ?? 0) < SINCE.tables;
-
-export function checkCluster(backend: Backend): void {
-  if (lacksTables(backend))
-    throw refusal(new KvorumError("upgrade-pending", "Tables need nodes of Kvorum 0.5 or later."));
-}
 
 export function createTable(
   stored: StoredTables,

@@ -6,7 +6,6 @@ import { TriggerDraft, type Triggers, type Writer } from "./triggers/draft.ts";
 import {
   allEntriesOf,
   bytesOfRow,
-  checkCluster,
   copyOf,
   encodeRow,
   named,
@@ -210,7 +209,6 @@ export class TableDraft {
       throw tooLarge(
         "One call can write 10,000 rows, and 8 MiB with their index entries. Go on in another call.",
       );
-    checkCluster(this.tables.backend);
     this.triggers.onWrite(name, key, text, writer);
     this.#writtenSoFar = { rows: count, bytes };
     written.put(key, text);
@@ -218,7 +216,6 @@ export class TableDraft {
   }
 
   clear(name: string, writer = this.run): void {
-    checkCluster(this.tables.backend);
     this.triggers.onClear(name, writer);
     this.shared?.clear(name, writer);
     this.#objects?.clear(name);

@@ -16,7 +16,6 @@ import {
   addedKey,
   allEntriesOf,
   bytesOfRow,
-  checkCluster,
   copyOf,
   createTable,
   decodeRow,
@@ -97,7 +96,6 @@ export async function migrated(
       throw badRequest(
         `A migration returns rows for ${name}, which is a table already. Add them in a method.`,
       );
-    checkCluster(backend);
     // The object may have slept through the versions for which the table has its own steps.
     const { classes } = backend.definition;
     const current = (row: unknown): unknown =>

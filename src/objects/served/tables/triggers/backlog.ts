@@ -1,17 +1,9 @@
 /** What the catalog says of triggers: which rows they have seen, and which they have yet to get (../../triggers/SPEC.md). */
 import type { Backlog, StoredTable, StoredTables } from "../../../../api/objects/tables.ts";
-import { KvorumError } from "../../../../core/errors.ts";
-import { SINCE } from "../../../../core/versions.ts";
 import type { TableDeclaration } from "../../../classes/table.ts";
-import { refusal } from "../../../state/errors.ts";
 import type { Backend } from "../../base/backend.ts";
 import { named, nextAfter } from "../catalog.ts";
 import { compare } from "../order.ts";
-
-export function checkCluster({ caller }: Backend): void {
-  if ((caller.driver.topology?.clusterVersion ?? 0) < SINCE.triggers)
-    throw refusal(new KvorumError("upgrade-pending", "onChange needs nodes of Kvorum 0.6 or later."));
-}
 
 export const backlogOf = (stored: StoredTables, { id }: StoredTable, kind: Backlog["kind"]) =>
   stored.backlog?.find((each) => each.rows === id && each.kind === kind);
@@ -91,10 +83,8 @@ export function redeclareTriggers(
   // A table that the class lacks keeps its trigger with its rows, which would otherwise pass it again on their return.
   for (const table of stored.tables.filter(({ name }) => declared.has(name))) {
     const method = declared.get(table.name)?.onChange;
-    if (method !== undefined && table.trigger === undefined) {
-      checkCluster(backend);
-      attach(stored, table, method, table.rows > 0);
-    } else if (method !== undefined || isNewVersion) table.trigger = method;
+    if (method !== undefined && table.trigger === undefined) attach(stored, table, method, table.rows > 0);
+    else if (method !== undefined || isNewVersion) table.trigger = method;
   }
 }
 

@@ -15,7 +15,7 @@ import { contentsOf, hasChanged } from "../contents.ts";
 import { badRequest } from "../order.ts";
 import type { Revision, Revisions, RowWrite } from "../revisions.ts";
 import type { Written } from "../written.ts";
-import { attach, backlogOf, checkCluster, endBacklog, isUnseen, marksFor, nextBacklog } from "./backlog.ts";
+import { attach, backlogOf, endBacklog, isUnseen, marksFor, nextBacklog } from "./backlog.ts";
 import { oldRow } from "./old-row.ts";
 
 /** The nesting of triggers that write rows, whose triggers write rows, and so on. */
@@ -124,11 +124,9 @@ export class TriggerDraft {
 
   /** Undefined for a table without a trigger in this class. */
   #changesOf(name: string): Changes | undefined {
-    const { declared, backend } = this.#draft.tables;
-    if (declared.get(name)?.onChange !== undefined && !this.#tables.has(name)) {
-      checkCluster(backend);
+    const { declared } = this.#draft.tables;
+    if (declared.get(name)?.onChange !== undefined && !this.#tables.has(name))
       this.#tables.set(name, new Changes());
-    }
     return this.#tables.get(name);
   }
 
