@@ -64,7 +64,7 @@ export interface ClassOptions<T> {
   readonly classes?: Readonly<Record<string, ValueClass>>;
   /**
    * Pages get only the getters that a `toJSON` returns, and no instance that has getters but no `toJSON`. Set it for
-   * any class behind a gateway: the default, for programs of 0.5.0, also sends private getters.
+   * any class behind a gateway: the default also sends private getters.
    */
   readonly getters?: "declared";
   /**

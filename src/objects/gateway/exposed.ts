@@ -222,7 +222,8 @@ export class Exposed {
   ): Promise<string> {
     try {
       const text = encodeArguments(args, this.definition.maxArgumentBytes);
-      if (this.definition.isReplicated) await this.releases.compat.check(method, text, signature, time);
+      if (this.definition.isReplicated)
+        await this.releases.argumentCheck.check(method, text, signature, time);
       await this.definition.argumentsOf(method, text);
       return text;
     } catch (error) {

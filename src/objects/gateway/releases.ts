@@ -56,7 +56,7 @@ export class Releases {
   #publisher: Publisher | undefined;
   #announcer: Publisher | undefined;
   readonly #published = sharedRead(() => published(this.#access));
-  readonly compat: ArgumentCheck;
+  readonly argumentCheck: ArgumentCheck;
 
   constructor(
     access: ObjectAccess,
@@ -67,7 +67,7 @@ export class Releases {
   ) {
     this.#access = access;
     this.#definition = definition;
-    this.compat = new ArgumentCheck(definition, this.#published, () => this.#startedAt);
+    this.argumentCheck = new ArgumentCheck(definition, this.#published, () => this.#startedAt);
     this.#exposed = [...exposed.map(exposureOf), ...Array.from(views.keys(), viewingOf)];
     this.#views = views;
     this.#allow = allow;
