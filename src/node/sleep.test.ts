@@ -138,21 +138,6 @@ test("an expired key is freed even while all groups are quiesced", () => {
   expect(lastIndex()).toBe(before + 1);
 });
 
-test("with older nodes that cannot quiesce, groups stay awake and keep their leaders", () => {
-  const story = new Story({ tcp: { versions: { min: 1, max: 1 } } });
-  const terms = (): string =>
-    story
-      .statusOf("n1")
-      .replicas.map(({ term }) => term)
-      .join();
-  story.pass(10_000);
-  const before = terms();
-  const all = awake(story);
-  story.pass(10_000);
-  expect([terms(), awake(story)]).toEqual([before, all]);
-  expect(all).toBe(story.cluster.hosts.flatMap((host) => host.node!.status().replicas).length);
-});
-
 test("a failover right after a long stall of the nodes is nearly as quick as usual", () => {
   const story = new Story();
   for (const host of story.cluster.hosts) host.clock!.pause();

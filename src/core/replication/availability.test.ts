@@ -9,7 +9,6 @@ const ids = (digits: string) => digits.split("").map((digit) => nodeId(Number(di
 const shard = (choice: Partial<ReplicationChoice>, more: Partial<ShardSpec> = {}): ShardSpec => ({
   choice: { replication: "raft", quorum: null, conflicts: null, ...choice },
   replicas: ids("123"),
-  clusterVersion: 5,
   ...more,
 });
 
@@ -33,13 +32,12 @@ test("under views the replicas also have to reach the system group's leader", ()
   expect(mustServe(chain, "write", world("1234"))).toBe(false);
 });
 
-test("a minority serves only if it is from the last view, as before version 5", () => {
+test("a minority serves only if it is from the last view", () => {
   const lastView = { basis: ids("3"), enough: 1 };
-  const old = shard({ replication: "primary", ack: "majority" }, { lastView, clusterVersion: 4 });
-  expect(mustServe(old, "write", world("345"))).toBe(true);
-  expect(mustServe(old, "write", world("1245"))).toBe(false);
-  expect(mustServe(old, "write", world("12345", ["12"]))).toBe(false);
-  expect([fewestDisks(old), fewestDisks({ ...old, clusterVersion: 5 })]).toEqual([1, 2]);
+  const primary = shard({ replication: "primary", ack: "all", minInSync: 1 }, { lastView });
+  expect(mustServe(primary, "write", world("345"))).toBe(true);
+  expect(mustServe(primary, "write", world("1245"))).toBe(false);
+  expect([fewestDisks(primary), fewestDisks(shard({ replication: "primary", ack: "majority" }))]).toEqual([1, 2]);
 });
 
 test("other nodes stand in for the writes of a sloppy quorum only", () => {

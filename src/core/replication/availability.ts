@@ -4,7 +4,6 @@
  * checks every protocol against them during faults.
  */
 import type { NodeId } from "../ids.ts";
-import { SINCE } from "../versions.ts";
 import { majorityOf, minInSyncOf, promisedDisks } from "./in-sync.ts";
 import type { Ack } from "./machine.ts";
 import { quorumsOf } from "./quorum-sets.ts";
@@ -15,7 +14,6 @@ export interface ShardSpec {
   readonly choice: ReplicationChoice & { readonly replicas?: number };
   /** The configured replicas, whether up or not. */
   readonly replicas: readonly NodeId[];
-  readonly clusterVersion: number;
   /** Under views: among any `enough` of these members, one has every acknowledged write. */
   readonly lastView?: { readonly basis: readonly NodeId[]; readonly enough: number } | undefined;
 }
@@ -24,10 +22,6 @@ const wantedBy = ({ choice, replicas }: ShardSpec): Parameters<typeof quorumsOf>
   quorum: choice.quorum,
   replicas: choice.replicas ?? replicas.length,
 });
-
-/** Until all nodes are upgraded, views shrink to a single member and take no account of broken links. */
-export const hasOldViews = ({ choice, clusterVersion }: ShardSpec): boolean =>
-  promisesOf(choice.replication).needs === "view" && clusterVersion < SINCE.minInSync;
 
 /**
  * The fewest disks that have a write when it is acknowledged, whatever has failed. `ack`: what the write asks
@@ -39,7 +33,7 @@ export function fewestDisks(shard: ShardSpec, ack?: Ack, count = shard.replicas.
     case "majority":
       return majorityOf(count);
     case "view":
-      return hasOldViews(shard) ? 1 : promisedDisks(choice, count, ack);
+      return promisedDisks(choice, count, ack);
     case "quorum":
       return quorumsOf(wantedBy(shard), count).w;
     case "one":
@@ -73,8 +67,7 @@ export function mustServe(shard: ShardSpec, access: Access, world: Connectivity)
     case "majority":
       return hasLinkedSet(up.filter(world.knowsCatalog), majority, world);
     case "view": {
-      if (hasOldViews(shard) && !hasLinkedSet(up, up.length, world)) return false;
-      const fewest = hasOldViews(shard) ? 1 : minInSyncOf(choice, replicas.length);
+      const fewest = minInSyncOf(choice, replicas.length);
       const leased = up.filter(world.reachesSystemLeader);
       // A majority always includes a replica that has everything. Fewer can only go on from the last view.
       if (fewest >= majority || lastView === undefined) return hasLinkedSet(leased, fewest, world);

@@ -140,6 +140,4 @@ export interface OrderedProtocol {
   readonly leaderLogIsComplete?: boolean;
   /** Views assign the roles, and replies need a lease: rule V5 of views.ts. */
   readonly hasViews: boolean;
-  /** The peer protocol version that introduced the message. It is not sent to older nodes. */
-  sinceVersion(message: unknown): number;
 }

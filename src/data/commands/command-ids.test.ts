@@ -130,9 +130,10 @@ test("every command keeps the number that it was given", () => {
   expect(allCommands.map(({ id, name }) => `${id} ${name}`)).toEqual(given);
 });
 
-test("commands that came after the first release wait for all nodes to know them", () => {
-  const later = allCommands.filter(({ id }) => id > 191 && id !== 512 && id !== 513);
-  expect(later.filter(({ peerVersion }) => peerVersion < 4 || peerVersion > PEER_VERSION)).toEqual([]);
+test("a new command waits for all nodes to know it", () => {
+  // Those of releases up to 0.2 need no version. A command that forgets to name its own would count among them.
+  expect(allCommands.filter(({ peerVersion }) => peerVersion === 1)).toHaveLength(296);
+  expect(allCommands.filter(({ peerVersion }) => peerVersion > PEER_VERSION)).toEqual([]);
 });
 
 test("no two commands share a number or a name", () => {

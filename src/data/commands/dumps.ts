@@ -123,7 +123,6 @@ export const dumpCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["generic", "2.6.0", "Serialises a value for RESTORE, here or in Redis"],
     arity: 2,
-    peerVersion: SINCE.redis7,
     ranges: (records, args, context) =>
       LOADED_TYPES.flatMap((type) => loadWhole(records, context, keyArg(args, 0), type)),
     run: dump,
@@ -136,7 +135,6 @@ export const dumpCommands: readonly CommandSpec[] = [
     doc: ["generic", "2.6.0", "Stores what DUMP answered, here or in Redis"],
     arity: -4,
     keyFlags: ["OW update"],
-    peerVersion: SINCE.redis7,
     event: "g restore",
     validate: (args) => failureOrNull(restoreOptions(args)),
     run: restore,

@@ -6,7 +6,6 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { isByFrequency } from "../../core/keys/eviction.ts";
 import type { RangeRequest, RecordReader } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import { keyArg, optionName } from "../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "../engine/contract.ts";
 import { readCommand, secondKey } from "../engine/define.ts";
@@ -101,7 +100,6 @@ const weight = readCommand({
   name: ".weight",
   cost: { work: "page", written: "nothing", reply: "small" },
   arity: 2,
-  peerVersion: SINCE.redis7,
   ranges(records, args, context) {
     const header = findKey(records, context, keyArg(args, 0));
     if (header === undefined || !isCollection(header)) return NOTHING_TO_LOAD;

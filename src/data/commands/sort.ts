@@ -3,7 +3,6 @@ import { binaryString } from "../../core/bytes.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
-import { SINCE } from "../../core/versions.ts";
 import { failureOrNull, keyArg, offsetArg, optionName } from "../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, Plan, Words } from "../engine/contract.ts";
 import { readCommand, writeCommand } from "../engine/define.ts";
@@ -194,7 +193,6 @@ export const sortCommands: readonly CommandSpec[] = [
     arity: -2,
     keys: (args) => [0, ...targetsOf(args).slice(-1)],
     keyFlags: ["RO access", "OW update"],
-    peerVersion: SINCE.redis7,
     event: "l sortstore",
     validate: (args) => failureOrNull(parse(args, true)),
     apart: sortApart,
@@ -210,7 +208,6 @@ export const sortCommands: readonly CommandSpec[] = [
     doc: ["generic", "7.0.0", "Sorts the elements of a list, set or sorted set"],
     arity: -2,
     undeclaredKeys,
-    peerVersion: SINCE.redis7,
     validate: (args) => failureOrNull(parse(args, false)),
     ranges,
     run(records, args, context) {

@@ -132,15 +132,10 @@ export interface CommandTraits {
   /** A read that shows no keys to clients, and so does not wait for prepared transactions. They may wait for it. */
   readonly ignoresHolds: boolean;
   /**
-   * The first peer protocol version that supports the command. It is rejected while any member runs an older
-   * one.
+   * The cluster version that a new command waits for; 1 for those up to release 0.2. Scripts in entries of an
+   * earlier version do not know the command, so this never changes.
    */
   readonly peerVersion: number;
-  /**
-   * For a command that has gained options: the version that these arguments need. Scripts bypass this check,
-   * so under an older version `run` must still refuse the options as that version did.
-   */
-  readonly peerVersionFor: ((args: Args) => number) | undefined;
 }
 
 interface CommandBase extends CommandTraits {
@@ -210,11 +205,11 @@ export interface Blocking {
   /** The name by which the shard calls a waiting pop when its turn has come. */
   readonly waiter?: string;
   /**
-   * From `SINCE.offers` on: the attempt that lets the shard pop for the waiter, and the one that ends the
+   * The attempt that lets the shard pop for the waiter, and the one that ends the
    * wait at its timeout, in place of `undo`.
    */
   readonly offered?: { readonly attempt: NamedCall; readonly last: NamedCall } | undefined;
-  /** From `SINCE.deliveries` on: the same for all attempts but the first, whose outcome `undo` may reverse. */
+  /** The same for all attempts but the first, whose outcome `undo` may reverse. */
   readonly undoable?: Blocking["offered"];
   /** Groups calls that wait for the same thing; null if the call waits alone. Default: the command's name. */
   readonly line?: string | null;
@@ -235,7 +230,7 @@ export interface Blocking {
    * Releases what the last reply acquired: a wait-queue entry on timeout, or a grant whose caller has
    * disconnected.
    */
-  undo?(reply: Reply, clusterVersion: number): NamedCall | null;
+  undo?(reply: Reply): NamedCall | null;
 }
 
 export type Words = readonly [name: string, ...args: Args];

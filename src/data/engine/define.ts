@@ -101,7 +101,6 @@ function complete(
     housekeeping: given.housekeeping ?? false,
     forClients: given.forClients ?? !given.name.startsWith("."),
     peerVersion: given.peerVersion ?? 1,
-    peerVersionFor: given.peerVersionFor,
   } satisfies Record<keyof WriteCommand, unknown>;
 }
 

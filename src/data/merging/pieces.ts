@@ -17,8 +17,6 @@ export type Pieces<Result = Reply> = Generator<CommandCall, Result, Reply>;
 
 export interface PieceSource {
   rules(): WriteRules;
-  /** Whether all nodes know `.trim`. */
-  canTrim(): boolean;
   elementsOf(key: string): number;
 }
 
@@ -64,7 +62,7 @@ const SHAPES: ReadonlyMap<string, Shape> = new Map(
 export function piecesOf(call: CommandCall, source: PieceSource): Pieces | null {
   const { spec, args } = call;
   const shape = SHAPES.get(spec.name);
-  if (shape === undefined) return spec.name === ".flush" && source.canTrim() ? flushing() : null;
+  if (shape === undefined) return spec.name === ".flush" ? flushing() : null;
   if (args.length <= shape.stride * PIECE_ITEMS + 1 && !needsTrimming(args, shape, source)) return null;
   const isValid = (mergingCommand(spec.name) as WriteCommand).isValid?.(source.rules(), args) ?? true;
   return isValid ? splitting(call, shape, source) : null;
@@ -74,7 +72,7 @@ function needsTrimming(args: Args, { clears, stride }: Shape, source: PieceSourc
   if (clears === undefined) return false;
   let elements = 0;
   for (let at = 0; at < args.length; at += stride) elements += source.elementsOf(binaryString(args[at]!));
-  return elements > MAX_UNTRIMMED_ELEMENTS && source.canTrim();
+  return elements > MAX_UNTRIMMED_ELEMENTS;
 }
 
 function* splitting({ spec, args }: CommandCall, shape: Shape, source: PieceSource): Pieces {

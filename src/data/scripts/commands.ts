@@ -93,7 +93,6 @@ const forms = FORMS.map(([name, script, since, summary], i): CommandSpec => {
     },
     cannotMerge: because("a script reads and writes in one step, which needs one order for all commands"),
     forClients: false,
-    peerVersion: SINCE.scripts,
     validate,
     run: (_records: unknown, args: Args) => validate(args) ?? NOT_PLACED,
   });
@@ -112,7 +111,6 @@ const commandsFor = (names: CommandNames): readonly CommandSpec[] => [
     name: ".script",
     cost: { work: "script", written: "collection", reply: "values" },
     arity: -7,
-    peerVersion: SINCE.scripts,
     run: () => NOT_PLACED,
     task: (records, args, context, open) =>
       runScript(records, args, context as ShardContext, names, open as OpenKeys | undefined),

@@ -2,7 +2,6 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader } from "../../core/records.ts";
 import { Failure, OK, type Reply, SetReply, Status } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import { refuseNewFlags } from "./old-data/rules.ts";
 import { keyArg, optionName } from "../engine/arguments/arguments.ts";
 import { compileGlob, refuseGlobs } from "../engine/arguments/glob.ts";
@@ -28,7 +27,6 @@ const facts = (
   arity,
   keys: noKeys,
   ignoresHolds: true,
-  peerVersion: SINCE.scripts,
 });
 
 const isUpgraded = (context: CommandContext): boolean => (context as ShardContext).meter.inForce;

@@ -12,7 +12,6 @@ import { ACKS, isMerging, promisesOf } from "../../core/replication/replications
 import { Failure, type Reply } from "../../core/reply.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import { plural } from "../../core/text/plural.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Args, CommandCall } from "../../data/engine/contract.ts";
 import {
   type DatabaseCall,
@@ -77,15 +76,11 @@ function refuseAck(
  * The acknowledgement level for a write that must survive the loss of its primary. Session and lock tokens
  * are command numbers, which would be issued again; and other shards rely on a transaction's steps.
  */
-export function lastingAck(
-  keyspace: CatalogKeyspace | undefined,
-  asked: Ack | undefined,
-  clusterVersion: number,
-): Ack | null {
+export function lastingAck(keyspace: CatalogKeyspace | undefined, asked: Ack | undefined): Ack | null {
   if (keyspace?.answer !== undefined) return "majority";
   if (keyspace?.ack === undefined) return null;
   // The leader has to know, to refuse it in a view without a majority. It adds what else the write needs.
-  if (asked === "majority" && clusterVersion >= SINCE.minInSync) return asked;
+  if (asked === "majority") return asked;
   return keyspace.ack === "majority" && asked !== "all" ? "majority" : "all";
 }
 

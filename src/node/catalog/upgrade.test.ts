@@ -1,8 +1,7 @@
 /** Rolling upgrades, in virtual time. */
 import { expect, test } from "vitest";
 import { PEER_VERSION } from "../../core/world.ts";
-import { plain, Story } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/operations/workload.ts";
+import { Story } from "../../sim/stories.testkit.ts";
 
 const ACROSS = "mset k0 a k1 b k2 c";
 const LOCK = "lock.acquire report me 1000";
@@ -35,27 +34,14 @@ function formatOf(story: Story, name: string): number {
   return (JSON.parse(text) as { format: number }).format;
 }
 
-test("new features are refused, naming the old member, even while it is down", () => {
+test("a new command is refused, naming the old member, even while it is down", () => {
   const { story, upgrade } = oldCluster();
+  const command = "hexpire h 100 FIELDS 1 f";
   upgrade("n1");
-  expect(story.do("n1", LOCK)).toMatch(/^UPGRADEPENDING .*n3 runs an older version. It was not done/);
-  expect(story.do("n1", ACROSS)).toMatch(/^CROSSSLOT .*n3 runs an older version/);
-  const set = commandCall("set", "k0", "1");
-  const answers: unknown[] = [];
-  for (const [calls, options] of [
-    [[set], { mode: "atomic" }],
-    [[commandCall("lock.check", "{k0}", "1"), set], {}],
-    [[set, commandCall("set", "k1", "1")], {}],
-  ] as const)
-    story
-      .host("n1")
-      .node!.transaction(calls, [], options, (reply) => answers.push(String(plain(reply)).split(" ")[0]));
-  expect(answers).toEqual(["UPGRADEPENDING", "UPGRADEPENDING", "CROSSSLOT"]);
-  expect(story.do("n1", "del k0 k1 k2")).toBe(0);
-
+  expect(story.do("n1", command)).toMatch(/^UPGRADEPENDING .*n3 runs an older version. It was not done/);
   story.host("n3").crash("process");
   restart(story, "n1");
-  expect(story.do("n1", LOCK)).toMatch(/^UPGRADEPENDING .*n3 is down/);
+  expect(story.do("n1", command)).toMatch(/^UPGRADEPENDING .*n3 is down/);
   expect(formatOf(story, "n1")).toBe(1);
 });
 

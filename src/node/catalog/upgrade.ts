@@ -67,10 +67,6 @@ export function requiredVersionOf(
     const what = spec.name.startsWith(".") ? "This request" : spec.name.toUpperCase();
     return { version: spec.peerVersion, what };
   }
-  for (const { spec: extended, args } of callsOf(operation)) {
-    const needed = extended.peerVersionFor?.(args) ?? 0;
-    if (needed > version) return { version: needed, what: "An option of this command" };
-  }
   const hasMode = operation.kind === "transaction" && operation.mode !== undefined;
   const requirement = hasMode ? WITH_MODE : shards > 1 ? ACROSS_SHARDS : null;
   return requirement !== null && requirement.version > version ? requirement : null;

@@ -8,7 +8,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Address, Peer } from "../../core/world.ts";
 import { isSameAddress } from "../../core/world.ts";
 import { deleteWhere, type Gone } from "../../core/gone.ts";
-import { type CatalogNode, committedVersion } from "../catalog/state.ts";
+import { type CatalogNode } from "../catalog/state.ts";
 import type { EstablishedIdentity } from "./identity.ts";
 import type { Formation, KnownMembers } from "./formation.ts";
 import type { NodeContext } from "../context.ts";
@@ -44,7 +44,6 @@ export class PeerBook {
   open(): void {
     const { options, transport } = this.#node;
     const { cluster, node, instance } = this.#identity;
-    transport.runAs(committedVersion(options.addresses));
     transport.identify({ cluster, node, instance, address: options.addresses.peer }, new Map());
     this.update();
   }

@@ -2,7 +2,6 @@
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { REPLICATIONS } from "../../core/replication/replications.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import {
   PLACEMENT_STORIES,
@@ -11,6 +10,7 @@ import {
 } from "../../sim/stories/placement.testkit.ts";
 import { link } from "../../sim/world/network-faults.ts";
 import { Growth } from "./growth.testkit.ts";
+import { withoutBridges } from "../network/mesh/bridges.testkit.ts";
 
 test("one node grown to three is replicated with no command, and survives the first", () => {
   const story = new Growth({ nodes: 1 });
@@ -66,8 +66,8 @@ test.each(Object.keys(PLACEMENT_STORIES) as PlacementStory[])("%s", (name) => {
 });
 
 test("a destination that its source cannot reach holds up no moves to others", () => {
+  withoutBridges();
   const story = new Growth({
-    peerVersion: SINCE.bridges - 1,
     defaultShards: 12,
     node: { defaultKeyspace: { replicas: 1 } },
     placement: { movesPerNode: 1 },

@@ -95,11 +95,8 @@ test("a node that is down for maintenance can be removed", () => {
   story.eventually("its departure", () => story.statusOf("n4").nodes.length === 3);
 });
 
-test.each([
-  [SINCE.remoteCauses, ["lpush", "expire"]],
-  [SINCE.remoteCauses - 1, [undefined, undefined]],
-])("at version %i, a node without a replica reports the causes %j", (peerVersion, commands) => {
-  const story = new Growth({ peerVersion, nodes: 4 });
+test("a node without a replica reports the causes of changes", () => {
+  const story = new Growth({ nodes: 4 });
   const node = story.host("n4").node!;
   expect(story.holders("default")).not.toContain("n4");
   const changes: WatchedChange[] = [];
@@ -116,7 +113,10 @@ test.each([
   story.do("n1", "lpush k v");
   story.do("n1", "expire k 100");
   story.until("both changes", () => changes.length === 2);
-  expect(changes.map((change) => change.kind === "set" && change.cause?.command)).toEqual(commands);
+  expect(changes.map((change) => change.kind === "set" && change.cause?.command)).toEqual([
+    "lpush",
+    "expire",
+  ]);
 });
 
 test("a cluster that is not upgraded refuses settings and marks, and follows the options", () => {

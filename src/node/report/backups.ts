@@ -8,7 +8,6 @@ import {
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { isExternal } from "../../core/replication/replications.ts";
-import { SINCE } from "../../core/versions.ts";
 import { MIN_GRACE_MS } from "../catalog/backups.ts";
 import type { Finding } from "./in-sync.ts";
 import { alike, listOf, roughly } from "./phrases.ts";
@@ -64,13 +63,9 @@ export function judgeBackups(reports: readonly BackupReport[]): Record<"warnings
     return { warnings: [], notes: [] };
   const backups = latestBackups(reports);
   const lacking = backups.length === 0 ? [WHOLE_CLUSTER] : leftOut({ keyspaces: report.keyspaces, backups });
-  const isInMemory = (report.upgrade?.clusterVersion ?? Infinity) < SINCE.backupRecords;
-  const since = isInMemory
-    ? " since the nodes started, and they keep no record until the upgrade is final"
-    : "";
   const note: Finding = {
     code: "no-backup",
-    text: `No backup of ${listOf(lacking.map(titleOf))} has been recorded${since}.`,
+    text: `No backup of ${listOf(lacking.map(titleOf))} has been recorded.`,
     advice:
       "Replicas do not protect against a mistaken deletion. Keep `kvorum backup PLACE --follow --keep 48` running.",
   };

@@ -170,14 +170,7 @@ test("every kind says what it refuses, and why", () => {
   expect(explained({ replication: "gossip" }).refused.map(({ what }) => what)).toContain("leases and locks");
 });
 
-test("only a cluster that lacks numbered writes is told to upgrade", () => {
-  const spec = keyspaceSpec({ name: "likes" }, 3) as KeyspaceSpec;
-  expect(explainKeyspace(spec, null).failover.text).not.toContain("upgraded");
-  expect(explainKeyspace(spec, null, 4).failover.text).toContain("once all nodes are upgraded");
-});
-
-test("lasting deletions are not promised beside nodes of 0.5.0", () => {
+test("a merging keyspace promises that deletions last", () => {
   const spec = keyspaceSpec({ name: "likes", replication: "gossip" }, 3) as KeyspaceSpec;
   expect(explainKeyspace(spec, null).survives.text).toContain("stays deleted");
-  expect(explainKeyspace(spec, null, 7).survives.text).toContain("can undo it");
 });

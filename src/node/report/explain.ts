@@ -18,8 +18,6 @@ import {
   type Replication,
 } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
-import { SINCE } from "../../core/versions.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { SeededRandom } from "../../data/engine/state/random.ts";
 import { type Legs, drawFrom, estimateStaleness } from "../../protocols/quorum/staleness.ts";
 import type { MeasuredLegs } from "../api.ts";
@@ -111,23 +109,22 @@ export interface Staleness {
 export function explainKeyspace(
   keyspace: KeyspaceSpec & Partial<Pick<KeyspaceInfo, "shardList">>,
   measured: MeasuredLegs | null,
-  clusterVersion = PEER_VERSION,
 ): Explanation {
   const { replicas: wanted, quorum, shardList = [] } = keyspace;
   const replicas = Math.min(wanted, ...shardList.map(({ counted, replicas }) => counted ?? replicas.length));
-  if (replicas === wanted) return explainSpec(keyspace, measured, clusterVersion);
+  if (replicas === wanted) return explainSpec(keyspace, measured);
   const present = {
     ...keyspace,
     replicas,
     quorum: quorum && { ...quorum, ...quorumsOf(keyspace, replicas) },
   };
-  const explanation = explainSpec(present, measured, clusterVersion);
+  const explanation = explainSpec(present, measured);
   const { acknowledged } = explanation;
   const note = `That is the least while a shard can count on only ${replicas} of the ${wanted} replicas wanted.`;
   return { ...explanation, acknowledged: { ...acknowledged, text: `${acknowledged.text} ${note}` } };
 }
 
-function explainSpec(spec: KeyspaceSpec, measured: MeasuredLegs | null, clusterVersion: number): Explanation {
+function explainSpec(spec: KeyspaceSpec, measured: MeasuredLegs | null): Explanation {
   const { name: keyspace, replication, replicas } = spec;
   const particular = EXPLANATIONS[replication](spec, measured);
   const common = { keyspace, replication, replicas, risk: explainRisk(spec, []), ...particular };
@@ -139,7 +136,7 @@ function explainSpec(spec: KeyspaceSpec, measured: MeasuredLegs | null, clusterV
     ? {
         ...common,
         kind: "ordered",
-        ...(replicas > 1 && { failover: withRepeatedWrites(particular.failover, clusterVersion) }),
+        ...(replicas > 1 && { failover: withRepeatedWrites(particular.failover) }),
         refused: ORDERED_REFUSES,
         conflicts: NO_CONFLICTS,
         ...((spec.limits.maxBytes ?? 0) > 0 && { size: { text: explainSize(spec) } }),
@@ -152,7 +149,7 @@ function explainSpec(spec: KeyspaceSpec, measured: MeasuredLegs | null, clusterV
     : {
         ...common,
         kind: "merging",
-        survives: { ...common.survives, text: `${common.survives.text} ${explainDeletions(clusterVersion)}` },
+        survives: { ...common.survives, text: `${common.survives.text} ${DELETIONS}` },
         refused: MERGING_REFUSES,
         conflicts: conflictsOf(spec.conflicts ?? "latest"),
       };
@@ -191,17 +188,11 @@ const EXPLANATIONS: Readonly<
   Record<Replication, (spec: KeyspaceSpec, measured: MeasuredLegs | null) => Particular>
 > = { raft, primary, chain, active, gossip, quorum, paxos, etcd: () => ETCD_EXPLANATION };
 
-const withRepeatedWrites = (
-  failover: Explanation["failover"],
-  clusterVersion: number,
-): Explanation["failover"] => ({
+const withRepeatedWrites = (failover: Explanation["failover"]): Explanation["failover"] => ({
   ...failover,
   text:
     `${failover.text} Between distant nodes, these times grow with the round trips. ` +
-    "A node that stays up repeats its clients' writes until their deadline, and none is done twice" +
-    (clusterVersion < SINCE.numberedWrites
-      ? " (for Redis and HTTP clients: once all nodes are upgraded)."
-      : "."),
+    "A node that stays up repeats its clients' writes until their deadline, and none is done twice.",
 });
 
 const NO_CONFLICTS: Explanation["conflicts"] = {
@@ -689,8 +680,4 @@ function explainGossip({ mode, fanout, stop, k, feedback }: GossipSpec): string 
   return `In each round, ${contact}. It stops spreading a rumor ${end} ${wasted}. Anti-entropy repairs what rumors miss.`;
 }
 
-const explainDeletions = (clusterVersion: number): string =>
-  "A deletion removes what its replica has received" +
-  (clusterVersion < SINCE.stableTombstones
-    ? ". Until the cluster is upgraded, a prolonged expiry or a long partition can undo it."
-    : ", and that stays deleted.");
+const DELETIONS = "A deletion removes what its replica has received, and that stays deleted.";

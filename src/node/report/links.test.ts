@@ -2,16 +2,15 @@
 import { expect, test } from "vitest";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { REPLICATIONS } from "../../core/replication/replications.ts";
-import { SINCE } from "../../core/versions.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { healthReports } from "../../sim/oracle/service.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../sim/world/network-faults.ts";
+import { withoutBridges } from "../network/mesh/bridges.testkit.ts";
 import { outagesOf } from "./availability.ts";
 import { diagnose } from "./diagnosis.ts";
 
-function storyWith(nodes: number, specs: readonly KeyspaceDeclaration[], peerVersion = PEER_VERSION): Story {
-  const story = new Story({ nodes, peerVersion, defaultShards: 1 });
+function storyWith(nodes: number, specs: readonly KeyspaceDeclaration[]): Story {
+  const story = new Story({ nodes, defaultShards: 1 });
   for (const spec of specs) story.createKeyspace({ ...spec, shards: 1 });
   story.pass(5000);
   return story;
@@ -47,7 +46,8 @@ test("one node is down and the link between the others breaks, while all groups 
 });
 
 test("a node that stands in for replicas of a quorum reaches two of them, but serves no read", () => {
-  const story = storyWith(4, [{ name: "data", replication: "quorum" }], SINCE.bridges - 1);
+  withoutBridges();
+  const story = storyWith(4, [{ name: "data", replication: "quorum" }]);
   const [a, b, c, other] = byRole(story, "data") as [string, string, string, string];
   story.cluster.network.block([...partitions.halves([a], [b, c]), ...partitions.halves([b], [c])]);
   story.pass(3000);

@@ -5,9 +5,8 @@
 import type { NodeStatus, NumbersUsed } from "../../api/status.ts";
 import { NODES_IN_REPLICA_IDS } from "../../core/ids.ts";
 import { formatBytes } from "../../core/text/quantities.ts";
-import { SINCE } from "../../core/versions.ts";
-import { maxCommandNumberAt } from "../../data/types/directory/old-data/sparse-serials.ts";
-import { type Catalog, clusterVersion } from "../catalog/state.ts";
+import { MAX_COMMAND_NUMBER } from "../../data/types/directory/serials.ts";
+import { type Catalog } from "../catalog/state.ts";
 import { MARKS_GROUP } from "../replicas/rollback/marks.ts";
 import type { Finding } from "./in-sync.ts";
 import { alike, listOf, roughly } from "./phrases.ts";
@@ -17,13 +16,13 @@ const WARN_WITHIN_MS = 30 * DAY_MS;
 /** Tools renew a short-lived certificate when a third of its lifetime is left, so less means that they failed. */
 const OVERDUE_RATIO = 0.25;
 const MIN_FREE_BYTES = 512 * 2 ** 20;
-/** The rest lasts for a month at 100,000 commands a second even before `SINCE.denseSerials`. */
+/** The rest leaves years to move the data, even at 100,000 commands a second. */
 const MAX_NUMBERS_RATIO = 0.75;
 
 export function numbersUsedIn(catalog: Catalog): NumbersUsed {
   const reached = catalog.groups.reduce((most, { numbers }) => Math.max(most, numbers?.reached ?? 0), 0);
   const all: NumbersUsed[] = [
-    { of: "commands", ratio: reached / maxCommandNumberAt(clusterVersion(catalog)) },
+    { of: "commands", ratio: reached / MAX_COMMAND_NUMBER },
     { of: "shards", ratio: catalog.nextGroup / MARKS_GROUP },
     { of: "nodes", ratio: catalog.nextNode / NODES_IN_REPLICA_IDS },
   ];
@@ -88,18 +87,14 @@ function scarceNumbers(statuses: readonly NodeStatus[]): Finding[] {
   const status = statuses.find(({ numbersUsed }) => (numbersUsed?.ratio ?? 0) > MAX_NUMBERS_RATIO);
   if (status?.numbersUsed === undefined) return [];
   const { of, ratio } = status.numbersUsed;
-  const forTokens =
-    (status.upgrade?.clusterVersion ?? Infinity) < SINCE.denseSerials
-      ? "Finish the upgrade to release 1.0, which has room for centuries: see `kvorum upgrade`."
-      : "Move the data to a new cluster with `kvorum export` and `kvorum import`, " +
-        "and reset the tokens that your resources remember.";
   return [
     {
       code: "numbers-running-out",
       text: `The cluster has used ${Math.floor(100 * ratio)}% of its ${NUMBERS[of]}`,
       advice:
         of === "commands"
-          ? forTokens
+          ? "Move the data to a new cluster with `kvorum export` and `kvorum import`, " +
+            "and reset the tokens that your resources remember."
           : "Move the data to a new cluster with `kvorum backup` and `kvorum restore`.",
     },
   ];

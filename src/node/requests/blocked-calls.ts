@@ -16,7 +16,6 @@ import { isDefinite, isWorthRetrying } from "../../core/errors.ts";
 import { KeyWaits, SOON, type WaitEnd } from "../../core/keys/key-waits.ts";
 import { following, rangedKeyspace, rangedShards } from "../../core/placement/layout.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Clock } from "../../core/world.ts";
 import { PUSHES } from "../../data/commands/pops/pop.ts";
 import { admitsArguments } from "../../data/engine/arguments/arguments.ts";
@@ -29,7 +28,7 @@ import type { BlockOptions, CallOptions, KvorumNode } from "../api.ts";
 import { OwnSessions, type SessionHost } from "./own-sessions.ts";
 import { keysOf } from "./transactions/rounds.ts";
 
-type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces" | "clusterVersion">;
+type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces">;
 
 /** How long after a wait ends the node still tries to learn what an attempt took, or to return it. */
 const OVERTIME_MS = 30_000;
@@ -116,12 +115,9 @@ export class BlockedCalls {
       args,
       database,
     });
-    const version = (): number => this.#node.clusterVersion ?? 1;
-    const offered = version() >= SINCE.offers ? blocking.offered : undefined;
+    const { offered, undoable } = blocking;
     const first = offered?.attempt ?? blocking.attempt;
     let attempt = first === undefined ? call : callOf(first);
-    const undoable = (): Blocking["undoable"] =>
-      version() >= SINCE.deliveries ? blocking.undoable : undefined;
     const keys = blocking.keys ?? call.spec.keys(call.args).map((at) => call.args[at]!);
     const { refusal, callerTimeout } = given;
     const options = withoutStaleReads(given);
@@ -146,7 +142,7 @@ export class BlockedCalls {
     /** After a failure to leave. The shard would pop for the place, and hide the element until the offer returns. */
     const leaveLater = (): void => {
       if (offered === undefined || this.#closed) return;
-      send(callOf(blocking.undo!(last!, version())!), true, () => undefined);
+      send(callOf(blocking.undo!(last!)!), true, () => undefined);
     };
 
     const ended = (end: WaitEnd): void => {
@@ -154,7 +150,7 @@ export class BlockedCalls {
         return conclude(end);
       // The shard may have popped for the waiter just now.
       attempts++;
-      return send(callOf((undoable() ?? offered).last), false, (final) => {
+      return send(callOf((undoable ?? offered).last), false, (final) => {
         if (final instanceof Failure) {
           leaveLater();
           return done(isDefinite(final) ? blocking.answer!(last!) : final);
@@ -174,7 +170,7 @@ export class BlockedCalls {
       // What succeeds at once has not waited, and is answered like any command.
       const left = end === "cancelled" || (cancelled && attempts > 1);
       const won = end === "done" && failure === null;
-      const undo = last === undefined || (won && !left) ? null : (blocking.undo?.(last, version()) ?? null);
+      const undo = last === undefined || (won && !left) ? null : (blocking.undo?.(last) ?? null);
       const answer = (): Reply => (blocking.answer === undefined ? last! : blocking.answer(last!));
       let reply: Reply;
       if (cutOff !== null && end === "cancelled" && (failure === null || isDefinite(failure))) reply = cutOff;
@@ -212,8 +208,7 @@ export class BlockedCalls {
         cancel();
       },
       attempt: (tried) => {
-        const later = attempts > 0 ? undoable() : undefined;
-        if (later !== undefined) attempt = callOf(later.attempt);
+        if (attempts > 0 && undoable !== undefined) attempt = callOf(undoable.attempt);
         const letReadsPass = attempts > 0 && !blocking.repeatable ? this.woken.begin(attempt) : null;
         const answered = (reply: Reply): void => {
           letReadsPass?.();

@@ -7,7 +7,6 @@ import type { GroupId } from "../../core/ids.ts";
 import type { DatabaseKey } from "../../core/keys/databases.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Clock, World } from "../../core/world.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import {
@@ -391,8 +390,7 @@ export class Requests extends Submitter {
     causes: boolean,
   ): void {
     const refusal = this.#refuse() ?? this.#refuseUnlessCurrent([]);
-    const flags =
-      causes && this.#state.table.clusterVersion >= SINCE.remoteCauses ? [binaryBytes("causes")] : [];
+    const flags = causes ? [binaryBytes("causes")] : [];
     const call = internalCall(".changes", binaryBytes(String(after)), prefix, ...flags);
     if (refusal !== null) this.answer(refusal, done);
     else

@@ -12,7 +12,6 @@ import { MERGES_NOW } from "../../core/replication/migration.ts";
 import type { Seen } from "../../core/replication/seen.ts";
 import type { Reply } from "../../core/reply.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
-import { SINCE } from "../../core/versions.ts";
 import { type Operation, opensSession, withSerial } from "../../data/engine/log/batch.ts";
 import { refusalOf } from "../../data/merging/index.ts";
 import { soleKeyOf } from "../../data/shard/per-key/refusals.ts";
@@ -686,7 +685,6 @@ export class Router {
   /** Requests of another node. They are answered, once each, and never passed on. */
   onRequests(from: NodeId, epoch: number, requests: readonly ForwardedRequest[]): void {
     const now = this.#node.clock.now();
-    const takesProgress = this.#node.table().clusterVersion >= SINCE.forwardProgress;
     this.pacing.noteForwarded();
     for (const asked of requests) {
       const { id, write, timeout } = asked;
@@ -717,7 +715,7 @@ export class Router {
       });
       // The other node decides how long its caller waits.
       request.isExtensible = true;
-      if (takesProgress) request.onAdvance = () => this.#answers.add(from, epoch, { id, outcome: null });
+      request.onAdvance = () => this.#answers.add(from, epoch, { id, outcome: null });
       if (asked.traceparent !== undefined) this.#parts.trace(request, asked.traceparent);
       this.#parts.deadlines.watch(request, timeout);
       this.submit(request);

@@ -15,7 +15,6 @@ import { KEY_GROUPS, keyGroupOf } from "../../core/placement/hash-slot.ts";
 import { keyOrderOf } from "../../core/placement/layout.ts";
 import { commonUnit } from "../../core/placement/spans.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Logger } from "../../core/world.ts";
 import {
   type DatabaseCall,
@@ -186,7 +185,7 @@ export class Scripts {
       done(needs);
     };
     const known = spec.script === "sha1" ? this.#facts.knownNeeds(call) : undefined;
-    if (spec.script === undefined || this.#table().clusterVersion < SINCE.scriptNeeds) done(0);
+    if (spec.script === undefined) done(0);
     else if (known !== undefined) done(known);
     else if (spec.script === "script") found(args[0]!);
     else if (spec.script === "sha1")
@@ -239,12 +238,11 @@ export class Scripts {
     isAlone: boolean,
   ): DatabaseCall {
     const key = routingKeyOf(call);
-    const isUpgraded = this.#table().clusterVersion >= SINCE.scriptNeeds;
     const scope = this.#scopeOf(key, databaseOfCall(call), {
       mayPublish: options.mayPublish ?? true,
-      isTransient: isUpgraded && options.scriptHome === null,
-      isRepeatable: isUpgraded && isAlone,
-      listsChanges: isUpgraded && isAlone && options.onChanged !== undefined,
+      isTransient: options.scriptHome === null,
+      isRepeatable: isAlone,
+      listsChanges: isAlone && options.onChanged !== undefined,
     });
     const facts = this.#facts.gather(needs, call, options);
     return {

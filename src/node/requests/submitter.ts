@@ -181,11 +181,7 @@ export class Submitter {
         maxStaleness: options.maxStaleness ?? null,
         quorum: options.quorum ?? null,
         ack: isLasting(operation)
-          ? lastingAck(
-              this.#state.table.keyspaceOfGroup(group),
-              options.ack,
-              this.#state.table.clusterVersion,
-            )
+          ? lastingAck(this.#state.table.keyspaceOfGroup(group), options.ack)
           : (options.ack ?? null),
         deadline,
       },

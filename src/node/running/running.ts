@@ -354,8 +354,6 @@ export class Running {
       isCutOff: () => this.isCutOff(),
       decides: leadsSystemGroup,
       isUp: (node) => transport.isUp(node),
-      versionOf: (node) => transport.versionOf(node),
-      clusterVersion: () => table().clusterVersion,
       roundTrip: () => this.context.roundTrips.farthest,
       isDead: (node) => {
         const state = this.members?.stateOf(node) ?? null;

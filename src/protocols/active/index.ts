@@ -21,5 +21,4 @@ export const hosted = (options: ActiveOptions, recovered: ShippingRecovered): Or
   ack: options.answer === "first" ? "primary" : "majority",
   othersAhead: options.order === "agreed" ? OTHERS_AHEAD : 0,
   asksToRead: () => false,
-  sinceVersion: () => 0,
 });

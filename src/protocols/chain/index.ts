@@ -17,5 +17,4 @@ export const hosted = (machine: Chain): OrderedProtocol => ({
   // Members ask the tail, not the leader.
   asksToRead: () => false,
   asksForIndex: (message) => (message as ChainMessage).type === "question",
-  sinceVersion: () => 0,
 });

@@ -22,5 +22,4 @@ export const hosted = (machine: Primary): OrderedProtocol => ({
   },
   asksToRead: (message) => (message as PrimaryMessage).type === "question",
   asksForIndex: (message) => (message as PrimaryMessage).type === "question",
-  sinceVersion: () => 0,
 });

@@ -1,7 +1,6 @@
 /** The adapter between the Raft machine and its host. */
 
 import type { OrderedProtocol } from "../../core/replication/ordered.ts";
-import { SINCE } from "../../core/versions.ts";
 import { raftCodec } from "./codec.ts";
 import type { RaftMessage } from "./messages.ts";
 import type { Raft } from "./raft.ts";
@@ -14,5 +13,4 @@ export const hosted = (machine: Raft): OrderedProtocol => ({
   logsAreComplete: false,
   hasViews: false,
   asksToRead: (message) => (message as RaftMessage).type === "read-index",
-  sinceVersion: (message) => ((message as RaftMessage).type === "sleep" ? SINCE.quiescence : 0),
 });

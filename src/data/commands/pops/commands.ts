@@ -72,14 +72,13 @@ function blockingOf(form: Form, args: Args, newWaiter: () => string): Blocking |
     repeatable: false,
     notYet: notYetOf,
     answer: (reply) => (notYetOf(reply) === null ? (reply as TurnReply)[0] : NULL_ARRAY),
-    undo(reply, clusterVersion) {
+    undo(reply) {
       if (notYetOf(reply) !== null)
         return { name: ".line-leave", args: [binaryBytes(pop.kind), waiter, ...pop.sources] };
       const [taken, generation] = reply as TurnReply;
       const push = pop.putBack(taken);
-      if (push === null || clusterVersion < SINCE.offers) return push;
+      if (push === null || generation === undefined) return null;
       const words = [binaryBytes(push.name), ...push.args];
-      if (generation === undefined) return { name: ".put-back", args: words };
       return { name: ".undeliver", args: [binaryBytes(String(generation)), ...words] };
     },
   };
@@ -118,7 +117,6 @@ export function firstPopCommands(named: (name: string) => CommandSpec): readonly
   const planned = (popOf: Form["parse"], planOf: (pop: Pop, args: Args, apart: boolean) => Plan) => ({
     keyFlags: ["RW access delete"] as const,
     frees: true,
-    peerVersion: SINCE.blockingPops,
     validate: (args: Args) => failureOrNull(popOf(args, false)),
     apart: (args: Args) => planOf(popOf(args, true) as Pop, args, true),
     run(records: RecordWriter, args: Args, context: ShardContext) {
@@ -158,7 +156,7 @@ export function firstPopCommands(named: (name: string) => CommandSpec): readonly
       keys: (args) => (formIn(args)?.keys(args.slice(2)) ?? []).map((at) => at + 2),
       cannotMerge: because("both sides of a partition would take the same element"),
       forClients: otherwise === "join",
-      peerVersion: mayReturn ? SINCE.deliveries : otherwise === "join" ? SINCE.blockingPops : SINCE.offers,
+      peerVersion: mayReturn ? SINCE.deliveries : otherwise === "join" ? 1 : SINCE.offers,
     });
   return [
     ...FORMS.map(commandOf),

@@ -38,7 +38,6 @@ function open(records: RecordReader, [named, , key]: Args, context: ShardContext
 const STEP = {
   arity: 4,
   keys: (args: Args) => allKeys(args).slice(2),
-  peerVersion: SINCE.blockingPops,
 } as const;
 const WRITING_STEP = { ...STEP, frees: true, housekeeping: true } as const;
 

@@ -125,7 +125,6 @@ export function parsedCommand<Request>(
   return {
     ...facts,
     doc: [group, null, summary] as const,
-    peerVersion: facts.peerVersion ?? SINCE.locksAndQueues,
     cannotMerge,
     validate: (args: Args) => failureOrNull(requestOf(args)),
     blocking:

@@ -6,7 +6,6 @@
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { countArg, failureOrNull, keyArg } from "../arguments/arguments.ts";
 import { compileGlob, refuseGlobs } from "../arguments/glob.ts";
 import type { CommandSpec } from "../contract.ts";
@@ -115,7 +114,6 @@ export const indexScan = (type: Pick<IndexedType, "index">, id: number): Command
     cost: { work: "page", written: "nothing", reply: "values" },
     arity: 3,
     keys: noKeys,
-    peerVersion: SINCE.locksAndQueues,
     validate: (args) => failureOrNull(stepSize(args[1]!)),
     ranges(_records, args, { shard }) {
       const limit = stepSize(args[1]!);

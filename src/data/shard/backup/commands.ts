@@ -155,7 +155,6 @@ export const backupCommands: readonly CommandSpec[] = [
     cost: { work: "constant", written: "nothing", reply: "small" },
     arity: 1,
     keys: noKeys,
-    peerVersion: SINCE.backups,
     run: (_records, _args, { shard: { version, transactions } }) => [
       version,
       transactions.prepared.size,
@@ -174,7 +173,6 @@ export const backupCommands: readonly CommandSpec[] = [
     keys: (args) => everyOtherKey(args).slice(1),
     event: "g restore",
     lasting: true,
-    peerVersion: SINCE.backups,
     run: restore,
   }),
   /** Frees collections that were staged and never completed. Answers 1 while some are left. */
@@ -186,7 +184,6 @@ export const backupCommands: readonly CommandSpec[] = [
     keys: noKeys,
     frees: true,
     housekeeping: true,
-    peerVersion: SINCE.backups,
     ranges: () => [{ space: STAGES, from: "", limit: PIECE }],
     run(records, _args, { loaded: [stages] }) {
       for (const { id, value } of stages!.entries) {
@@ -201,7 +198,6 @@ export const backupCommands: readonly CommandSpec[] = [
     name: ".header",
     cost: { work: "constant", written: "nothing", reply: "value" },
     arity: 2,
-    peerVersion: SINCE.backups,
     run: (records, args, context) => findKey(records, context, keyArg(args, 0)) ?? null,
   }),
   ...clearingCommands,

@@ -3,7 +3,7 @@ import type { Envelope } from "../../../api/envelope.ts";
 import { ByteReader } from "../../../core/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { call } from "../../data.testkit.ts";
-import { Receipts } from "./receipts.ts";
+import { MAX_RECEIPTS, Receipts } from "./receipts.ts";
 
 test.each<Envelope>([
   { kind: "idempotency", key: Uint8Array.of(1), lifetime: 1000 },
@@ -17,4 +17,15 @@ test.each<Envelope>([
   expect(once(null)).toHaveLength(70_000);
   receipts.fitInto(60_000);
   expect(once(null)).toMatchObject({ code: "reply-forgotten" });
+});
+
+test("a key whose replies are not archived refuses idempotency keys beyond its limit", () => {
+  const receipts = new Receipts(0, new ByteReader(new Uint8Array()));
+  const once = (number: number, reply: Reply): Reply => {
+    const envelope = { kind: "idempotency", key: Buffer.from(String(number)), lifetime: 1000 } as const;
+    return receipts.once({ kind: "command", ...call("INCR", "k"), envelope }, 1, false, () => reply);
+  };
+  for (let i = 0; i < MAX_RECEIPTS; i++) expect(once(i, i)).toBe(i);
+  expect(once(4, -1)).toBe(4);
+  expect(once(MAX_RECEIPTS, -1)).toMatchObject({ code: "overloaded" });
 });

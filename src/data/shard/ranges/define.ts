@@ -8,7 +8,7 @@ import { noKeys } from "../../engine/define.ts";
 import { Ownership, type Phase } from "../../engine/state/ownership.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 
-export const READ = { keys: noKeys, peerVersion: SINCE.ranges } as const;
+export const READ = { keys: noKeys } as const;
 /** `frees`: a frozen slice must finish its move, even on a nearly full disk. */
 export const STEP = { ...READ, lasting: true, housekeeping: true, frees: true } as const;
 export const SLOT_STEP = {

@@ -5,7 +5,6 @@ import { readList } from "../../../core/encoding/fields.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { hasLine } from "../../commands/pops/line.ts";
 import { admitsArguments, failureOrNull, keyArg } from "../../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, ReadCommand, FindCommand } from "../../engine/contract.ts";
@@ -60,7 +59,6 @@ export function versionedCommand(find: FindCommand): CommandSpec {
     cost: { work: "linear", written: "nothing", reply: "values" },
     arity: -3,
     forClients: true,
-    peerVersion: SINCE.transactions,
     validate: (args) => failureOrNull(inner(args)),
     ranges(records, args, context) {
       const read = inner(args);
@@ -94,7 +92,6 @@ export function partCommand(find: FindCommand): CommandSpec {
     name: ".part",
     cost: { work: "linear", written: "collection", reply: "values" },
     arity: -4,
-    peerVersion: SINCE.transactions,
     ranges(records, args, context) {
       const part = inner(args);
       return part?.spec.ranges?.(records, part.args, context) ?? NOTHING_TO_LOAD;
@@ -176,7 +173,6 @@ export const transferCommands: readonly CommandSpec[] = [
     name: ".export",
     cost: { work: "linear", written: "nothing", reply: "values" },
     arity: 2,
-    peerVersion: SINCE.transactions,
     ranges(records, args, context) {
       const header = findKey(records, context, keyArg(args, 0));
       const loads = header !== undefined && isCollection(header) && refuseExport(header) === null;
@@ -189,7 +185,6 @@ export const transferCommands: readonly CommandSpec[] = [
     name: ".import",
     cost: { work: "linear", written: "collection", reply: "small" },
     arity: 3,
-    peerVersion: SINCE.transactions,
     keyFlags: ["OW update"],
     run: importKey,
   }),

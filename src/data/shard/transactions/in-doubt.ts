@@ -2,7 +2,6 @@
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { keyArg } from "../../engine/arguments/arguments.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { noKeys, readCommand } from "../../engine/define.ts";
@@ -51,7 +50,6 @@ export const preparedCommand: CommandSpec = readCommand({
   cost: { work: "page", written: "nothing", reply: "values" },
   arity: 3,
   keys: noKeys,
-  peerVersion: SINCE.transactions,
   run(_records, args, { shard }: ShardContext) {
     const [from, count] = [keyArg(args, 0), stepSize(args[1]!)];
     if (count instanceof Failure) return count;

@@ -2,10 +2,8 @@
 import { because } from "../../engine/cannot-merge.ts";
 import { commandsOn } from "../../engine/collection-commands.ts";
 import { openList } from "./list.ts";
-import { SINCE } from "../../../core/versions.ts";
 
 export const OF_LISTS = {
-  peerVersion: SINCE.redis7,
   cannotMerge: because("positions in a list need one order for all changes"),
 } as const;
 

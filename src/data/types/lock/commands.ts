@@ -13,7 +13,6 @@ import {
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { failureOrNull, keyArg } from "../../engine/arguments/arguments.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { Args, Blocking, CommandSpec, ReadCommand } from "../../engine/contract.ts";
@@ -136,7 +135,6 @@ function described<Parsed, Records extends RecordReader>(
 ) {
   return {
     ...facts,
-    peerVersion: SINCE.locksAndQueues,
     cannotMerge: because("the sides of a partition would each grant the lock"),
     validate: (args: Args) => failureOrNull(parse(args)),
     run(records: Records, args: Args, context: ShardContext): Reply {

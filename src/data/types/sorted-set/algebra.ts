@@ -86,14 +86,6 @@ function algebraOptions(form: Form, args: Args, keyCount: number, upgraded: bool
   return options;
 }
 
-function versionFor(form: Form, args: Args): number {
-  if (refuseKeyCount(form, args) !== null) return 0;
-  const count = sourcesOf(args).length;
-  const isRefused = (upgraded: boolean): boolean =>
-    algebraOptions(form, args, count, upgraded) instanceof Failure;
-  return isRefused(false) && !isRefused(true) ? SINCE.redis8 : 0;
-}
-
 const inOrder = (a: Scored, b: Scored): number =>
   a.score - b.score || compareBytes(a.member, 0, a.member.length, b.member);
 
@@ -151,8 +143,6 @@ const reading = (form: Form): CommandSpec =>
     arity: -3,
     keys: (args) => countedKeys(args, 0),
     pairs: true,
-    peerVersion: SINCE.redis7,
-    peerVersionFor: (args) => versionFor(form, args),
     validate: (args) => refuseKeyCount(form, args),
     apart: (args) => apart(form, args, (result) => answering(atOnce(replyOf(form, result)))),
     ranges: (records, args, context) => open(form, records, args, context).ranges,
@@ -177,8 +167,6 @@ const writing = (form: Form): CommandSpec =>
     keyFlags: ["OW update", "RO access"],
     event: `z ${form.name}`,
     cannotMerge: CANNOT_MERGE.moves,
-    peerVersion: SINCE.redis7,
-    peerVersionFor: (args) => versionFor(form, args.slice(1)),
     validate: (args) => refuseKeyCount(form, args.slice(1)),
     apart: ([destination, ...args]) => apart(form, args, ({ entries }) => storing(destination!, entries)),
     ranges: (records, args, context) => open(form, records, args.slice(1), context).ranges,
@@ -250,7 +238,6 @@ export const algebraCommands: readonly CommandSpec[] = [
     name: ".zoperand",
     cost: { work: "linear", written: "nothing", reply: "values" },
     arity: 2,
-    peerVersion: SINCE.redis7,
     ranges: (records, args, context) => openOperands(records, context, args, union.walked).ranges,
     *run(records, args, context) {
       const { operands } = openOperands(records, context, args, union.walked);

@@ -81,7 +81,6 @@ const rankCommand = (reverse: boolean, facts: CommandFacts): CommandSpec =>
     cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key member [WITHSCORE]",
     arity: -3,
-    peerVersionFor: (args) => (args.length > 2 ? SINCE.redis8 : 0),
     parse: (args) => refuseRankOption(facts.name, args) ?? args,
     run(set, [, member, withScore], context) {
       // Only scripts get here before the upgrade, and older nodes refuse the call by its length.
@@ -247,7 +246,6 @@ export const browsingCommands: readonly CommandSpec[] = [
     cost: { work: "page", written: "nothing", reply: "values" },
     arity: 5,
     forClients: true,
-    peerVersion: SINCE.redis7,
     validate: (args) => failureOrNull(stepSize(args[2]!)),
     ranges(records, args, context) {
       const set = openSortedSet(records, context, args[0]!);

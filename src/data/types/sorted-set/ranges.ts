@@ -1,6 +1,5 @@
 /** Reading, counting, removing and storing ranges of ranks, scores and members. */
 import { Failure } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { failureOrNull } from "../../engine/arguments/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
@@ -140,7 +139,6 @@ export const rangeCommands: readonly CommandSpec[] = [
     keyFlags: ["OW update", "RO access"],
     event: "z zrangestore",
     cannotMerge: CANNOT_MERGE.moves,
-    peerVersion: SINCE.redis7,
     validate: (args) => failureOrNull(parseSource(args.slice(1))),
     apart: ([destination, ...rest]) => storingAnswer(destination!, [".zrange", ...rest]),
     *run(records, [destination, ...rest], context) {

@@ -1,12 +1,10 @@
 /** XADD and XTRIM, which share their options. */
 import { type Binary, binaryBytes, stringOf } from "../../../core/bytes.ts";
-import { Failure } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { optionName } from "../../engine/arguments/arguments.ts";
 import type { BinaryArgs, CommandSpec } from "../../engine/contract.ts";
 import { SYNTAX_ERROR, wrongArity } from "../../engine/failures.ts";
 import { bytesOf } from "../../engine/records/slab.ts";
-import { orFailure, refuse } from "../../engine/refusal.ts";
+import { refuse } from "../../engine/refusal.ts";
 import { endsPiece, expectWork, type Work } from "../../engine/work.ts";
 import { BLOCK_ENTRIES, wholeBlocks, wholeEvenBlocks } from "./blocks.ts";
 import { CAUSE } from "./causes.ts";
@@ -87,12 +85,6 @@ function parseAdd(
   return { options, wanted, fields };
 }
 
-/** Whether the arguments name a policy, which older nodes do not know. */
-function versionFor(args: BinaryArgs, adds: boolean): number {
-  const options = orFailure(() => trimOptions(args, adds, true));
-  return options instanceof Failure || options.policy === null ? 0 : SINCE.redis8;
-}
-
 function* add(streams: Streams, args: BinaryArgs): Work {
   const { options, wanted, fields } = parseAdd(args, streams.upgraded);
   const stream = streams.open(args[0]!);
@@ -128,7 +120,6 @@ export const addingCommands: readonly CommandSpec[] = [
     takesStrings: true,
     keyFlags: ["RW update"],
     event: "t xadd",
-    peerVersionFor: (args) => versionFor(args, true),
     check: parseAdd,
     run: add,
   }),
@@ -151,7 +142,6 @@ export const addingCommands: readonly CommandSpec[] = [
     keyFlags: ["RW delete"],
     event: "t xtrim",
     frees: true,
-    peerVersionFor: (args) => versionFor(args, false),
     check: parseTrim,
     run: trim,
   }),

@@ -179,11 +179,6 @@ const reader = (id: number, name: ReadName, arity: number): Omit<Definition, "co
       ? []
       : request.keys.map((_, at, { length }) => args.length - 2 * length + at);
   },
-  peerVersionFor(args) {
-    const request = orFailure(() => parseRead(name, args));
-    if (request instanceof Failure) return 0;
-    return request.claim !== null || request.ids.some((id) => isSign(id, "+")) ? SINCE.redis8 : 0;
-  },
   check: (args) => parseRead(name, args),
   apart: (args) => readApart(name, args),
   run: (streams, args) => read(streams, name, args),

@@ -313,7 +313,6 @@ export interface Definition<Given = Args> extends CommandFacts {
 type Either = Taking<Definition, Definition<BinaryArgs>>;
 
 const described = (definition: Definition) => ({
-  peerVersion: SINCE.redis7,
   cannotMerge: because("the entries of a stream need one order"),
   validate: (args: Args) => failureOrNull(orFailure(() => definition.check?.(args))),
   ...definition,

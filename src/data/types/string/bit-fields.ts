@@ -1,7 +1,6 @@
 /** BITFIELD: integers of 1 to 64 bits, anywhere in a string. */
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { integerArg, keyArg, optionName } from "../../engine/arguments/arguments.ts";
 import { fitting, parseIntegerAt } from "../../engine/arguments/numbers.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
@@ -149,7 +148,6 @@ export const bitFieldCommands: readonly CommandSpec[] = [
       "key [GET type offset] [OVERFLOW (WRAP|SAT|FAIL)] [SET type offset value] [INCRBY type offset increment]",
     doc: ["bitmap", "3.2.0", "Reads, writes and increments integers in a string, any number of them"],
     arity: -2,
-    peerVersion: SINCE.redis7,
     event: "$ setbit",
     cannotMerge: CANNOT_MERGE.part,
     run(records, args, context) {
@@ -165,7 +163,6 @@ export const bitFieldCommands: readonly CommandSpec[] = [
     syntax: "key [GET type offset]",
     doc: ["bitmap", "6.0.0", "Reads integers in a string, any number of them"],
     arity: -2,
-    peerVersion: SINCE.redis7,
     run(records, args, context) {
       const steps = parseSteps(args, context.maxValueBytes);
       if (steps instanceof Failure) return steps;

@@ -124,8 +124,6 @@ export const bitopCommand: CommandSpec = writeCommand({
   arity: -4,
   keys: (args) => allKeys(args).slice(1),
   keyFlags: ["OW update", "RO access"],
-  peerVersion: SINCE.redis7,
-  peerVersionFor: versionFor,
   event: "$ set",
   cannotMerge: CANNOT_MERGE.moves,
   validate,

@@ -129,11 +129,6 @@ function whySetCannotMerge(args: Args): string | null {
   return options.get ? CANNOT_MERGE.previous : null;
 }
 
-function versionForSet(args: Args): number {
-  const options = parseStringOptions(args, 2, "set");
-  return options instanceof Failure || options.operand === null ? 0 : SINCE.redis8;
-}
-
 /** SETEX and PSETEX: key, duration, value. */
 function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
   const { name } = facts;
@@ -250,7 +245,6 @@ export const stringCommands: readonly CommandSpec[] = [
     keyFlags: ["OW update"],
     event: setsString,
     cannotMerge: whySetCannotMerge,
-    peerVersionFor: versionForSet,
     validate: validateSet,
     destroys: CHECKS_ITSELF,
     run: set,

@@ -1,15 +1,17 @@
 /** Views while replicas that all reach the system group's leader cannot replicate to each other. */
 import { describe, expect, test } from "vitest";
-import { SINCE } from "../../../core/versions.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { meshLayout } from "../../../sim/world/meshes.ts";
+import { withoutBridges } from "../../network/mesh/bridges.testkit.ts";
 import { type Choice, KINDS, ViewStory } from "./views.testkit.ts";
 
 type Three = [SimulatedHost, SimulatedHost, SimulatedHost];
 
-const withoutRelays = (choice: Choice, nodes = 5, options: Partial<ClusterOptions> = {}): ViewStory =>
-  new ViewStory(choice, nodes, { ...options, peerVersion: SINCE.bridges - 1 });
+function withoutRelays(choice: Choice, nodes = 5, options: Partial<ClusterOptions> = {}): ViewStory {
+  withoutBridges();
+  return new ViewStory(choice, nodes, options);
+}
 
 const viewsMade = ({ logged }: ViewStory): number =>
   logged.filter((line) => line.includes("making new views")).length;

@@ -5,7 +5,6 @@
  */
 import type { GroupId } from "../../../core/ids.ts";
 import { fewestDisks } from "../../../core/replication/availability.ts";
-import { PEER_VERSION } from "../../../core/world.ts";
 import { textOfKey } from "../../../data/engine/failures.ts";
 import { type AttemptId, stampOf } from "../../../data/engine/log/transaction-steps.ts";
 import { MAX_CLOCK_GAP_MS } from "../../options.ts";
@@ -71,7 +70,7 @@ export async function settleTransactions(
  */
 function mayPrecedeLog({ horizon, remains }: OrderedShard, time: number): boolean {
   const replicas = remains.group.settled;
-  const disks = fewestDisks({ choice: remains.keyspace, replicas, clusterVersion: PEER_VERSION });
+  const disks = fewestDisks({ choice: remains.keyspace, replicas });
   const hasAllSteps = replicas.length - membersLeft(remains) < disks;
   return time <= horizon + (hasAllSteps ? MAX_CLOCK_GAP_MS : 0);
 }

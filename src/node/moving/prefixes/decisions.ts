@@ -3,7 +3,7 @@ import type { GroupId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import type { AttemptId } from "../../../data/engine/log/transaction-steps.ts";
 import type { Position } from "../../../data/shard/backup/commands.ts";
-import { preparedCommand, preparedOf } from "../../../data/shard/transactions/in-doubt.ts";
+import { preparedOf } from "../../../data/shard/transactions/in-doubt.ts";
 import type { Refusal } from "../../catalog/refusal.ts";
 import { type CatalogKeyspace, DEFAULT_KEYSPACE } from "../../catalog/state.ts";
 import type { NodeContext } from "../../context.ts";
@@ -31,8 +31,7 @@ export function* whyStillDeciding(
   node: NodeContext,
   keyspace: CatalogKeyspace,
 ): BackgroundTask<string | null> {
-  // Older clusters have neither such transactions nor the commands that list them.
-  if (!isOrdered(keyspace) || node.table().clusterVersion < preparedCommand.peerVersion) return null;
+  if (!isOrdered(keyspace)) return null;
   const { groups: deciders, name } = keyspace;
   try {
     let open = yield* preparedAt(node, yield* participantsOf(node, keyspace), deciders);

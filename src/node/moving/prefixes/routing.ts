@@ -8,7 +8,6 @@ import type { GroupId } from "../../../core/ids.ts";
 import type { DatabaseKey } from "../../../core/keys/databases.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { compileGlob } from "../../../data/engine/arguments/glob.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { type DatabaseCall, databaseKeysOf, type DatabaseWatch } from "../../../data/engine/database-call.ts";
@@ -111,12 +110,8 @@ export class PrefixRouting {
   }
 
   execute(call: DatabaseCall, options: CallOptions, done: ReplyCallback): void {
-    if (this.#look().clusterVersion < SINCE.prefixes) this.#host.execute(call, options, done);
-    else if (
-      this.#isHandingOver ||
-      options.keyspace !== undefined ||
-      options.envelope?.kind === "idempotency"
-    )
+    this.#look();
+    if (this.#isHandingOver || options.keyspace !== undefined || options.envelope?.kind === "idempotency")
       this.#begin(this.#routed(call, call.spec.access === "write", options, done));
     else this.#sendAtOnce(call, options, done);
   }
@@ -147,8 +142,8 @@ export class PrefixRouting {
     options: CallOptions,
     done: ReplyCallback,
   ): void {
-    if (this.#look().clusterVersion < SINCE.prefixes) this.#host.transaction(calls, watched, options, done);
-    else this.#begin(this.#routed({ calls, watched }, true, options, done));
+    this.#look();
+    this.#begin(this.#routed({ calls, watched }, true, options, done));
   }
 
   /** One shard's part of a command was refused. It waits alone, as the other parts may be done. */

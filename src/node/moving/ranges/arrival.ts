@@ -4,7 +4,6 @@
  */
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { NodeContext } from "../../context.ts";
 import { askEach } from "../../network/peers/questions.ts";
 import { awaited, type BackgroundTask, sleep } from "./background-task.ts";
@@ -48,7 +47,6 @@ export function serveArrivals({ inquiries, table, replicas, self, isUp }: NodeCo
 
 export function* awaitArrival(sources: readonly GroupId[], arrival: Arrival): BackgroundTask {
   const node = yield* awaited<NodeContext>((context, done) => done(context));
-  if (node.table().clusterVersion < SINCE.arrivals) return;
   const excused = overdue.get(node) ?? new Set<NodeId>();
   overdue.set(node, excused);
   const holders = [...new Set(sources.flatMap((group) => node.table().group(group)?.settled ?? []))];

@@ -2,7 +2,6 @@
 import type { KeyspaceSpec } from "../../../api/keyspaces.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { END, partsOf } from "../../../data/engine/state/ahead.ts";
 import type { PageAhead } from "../../../data/shard/ranges/ahead.ts";
 import type { NodeContext } from "../../context.ts";
@@ -24,11 +23,10 @@ const LARGE_BYTES = 1024 * 1024;
 
 /** Tells the collections that are copied ahead. Null: the keyspace cannot do that. */
 export function largeCollectionsOf(
-  { table, options }: Pick<NodeContext, "table" | "options">,
+  { options }: Pick<NodeContext, "options">,
   keyspace: KeyspaceSpec,
 ): ((key: SizedKey) => boolean) | null {
-  if (keyspace.placement !== "spread" || table().clusterVersion < SINCE.autoSplit || mayLoseWrites(keyspace))
-    return null;
+  if (keyspace.placement !== "spread" || mayLoseWrites(keyspace)) return null;
   return ({ records, bytes }) =>
     records > options.placement.copyAheadRecords || (records > 0 && bytes > LARGE_BYTES);
 }

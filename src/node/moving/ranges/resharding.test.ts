@@ -1,7 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
 import type { AdminRequest } from "../../../api/admin.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { sha1 } from "../../../data/scripts/sha1.ts";
 import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
 import {
@@ -39,15 +38,12 @@ test("keys of every type spread over more shards and gather in fewer, while pipe
   expect(compareReplicas(story.cluster)).toEqual([]);
 });
 
-test.each([SINCE.resharding, SINCE.slotPacks])(
-  "a slot with many keys moves whole at cluster version %i",
-  (peerVersion) => {
-    const story = new Resharded({}, { peerVersion });
-    story.do("n1", `mset ${Array.from({ length: 300 }, (_, i) => `k:{a}${i} v`).join(" ")} k:{b} v`);
-    story.reshard(2);
-    expect(story.stored()).toEqual([1, 300]);
-  },
-);
+test("a slot with many keys moves whole", () => {
+  const story = new Resharded();
+  story.do("n1", `mset ${Array.from({ length: 300 }, (_, i) => `k:{a}${i} v`).join(" ")} k:{b} v`);
+  story.reshard(2);
+  expect(story.stored()).toEqual([1, 300]);
+});
 
 test("a scan that began before lists every key once, while slots move", () => {
   const story = new Resharded({ shards: 3 });

@@ -2,7 +2,6 @@
 import { type RelayNotice, TO_SERVER } from "../../../api/wire/relay-messages.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
 import { type NodeId, nodeId } from "../../../core/ids.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { encodeRelayFrame, type RelayedPacket } from "../peers/frames.ts";
 import type { RelayContext } from "./context.ts";
 import { Locations } from "./locations.ts";
@@ -76,6 +75,6 @@ export class CallRelay {
     const running = this.context.running();
     if (running === null) return false;
     if (node === running.self) return this.deliver(node, packet);
-    return running.versionOf(node) >= SINCE.relay && running.send(node, encodeRelayFrame(packet));
+    return running.isUp(node) && running.send(node, encodeRelayFrame(packet));
   }
 }

@@ -13,7 +13,6 @@ import type { PeerRoundTrips } from "../peers/round-trips.ts";
 
 /** A part of `KvorumNode`, which offers the relay and so lies in a higher layer. */
 interface LocalNode {
-  readonly clusterVersion?: number;
   execute(call: DatabaseCall, options: { readonly keyspace: string }, done: (reply: Reply) => void): void;
   groupOfKey(key: Uint8Array, database: number): GroupId | null;
   leaderOf(group: GroupId): NodeId | null;
@@ -27,7 +26,7 @@ interface RunningNode {
   readonly roundTrips: PeerRoundTrips;
   readonly logger: Logger;
   table(): RoutingTable;
-  versionOf(node: NodeId): number;
+  isUp(node: NodeId): boolean;
   send(to: NodeId, frame: Bytes): boolean;
 }
 

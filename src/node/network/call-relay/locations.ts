@@ -10,7 +10,6 @@ import type { Hello, Timeouts } from "../../../api/wire/relay-messages.ts";
 import { isWorthRetrying, KvorumError } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { encodeJsonFrame } from "../peers/frames.ts";
 import { askEach } from "../peers/questions.ts";
@@ -182,7 +181,7 @@ export class Locations {
     this.#rosterAt = servers.length === 0 ? Infinity : this.#context.clock.now() + ROSTER_PERIOD_MS;
     const frame = encodeJsonFrame("locations", { type: "roster", servers } satisfies LocationMessage);
     for (const { id } of running.table().catalog.nodes)
-      if (id !== running.self && running.versionOf(id) >= SINCE.relay) running.send(id, frame);
+      if (id !== running.self && running.isUp(id)) running.send(id, frame);
   }
 
   #tick(): void {

@@ -11,7 +11,6 @@
 import { binaryString, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { Failure } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { refuseLongChannel } from "../../../data/commands/shard-channels.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
@@ -85,8 +84,7 @@ export class Channels implements ChannelsApi {
       clock: context.clock,
       subscriptions: this.#subscriptions,
       roundTrip: () => this.#process?.roundTrip() ?? 0,
-      peers: () =>
-        this.#process?.others().filter((node) => this.#process!.versionOf(node) >= SINCE.census) ?? [],
+      peers: () => this.#process?.others().filter((node) => this.#process!.isUp(node)) ?? [],
       send: (to, message) => this.#process!.send(to, encodeChannelFrame(CENSUS, message)),
     });
   }
@@ -163,8 +161,7 @@ export class Channels implements ChannelsApi {
     done: (outcome: PublishOutcome, position: Position | null) => void,
   ): void {
     const guarantee = guaranteeOf(channel);
-    const isTooEarly = guarantee === "rumor" && (this.#process?.clusterVersion() ?? 0) < SINCE.rumors;
-    const group = this.#groups.get(isTooEarly ? "plain" : guarantee);
+    const group = this.#groups.get(guarantee);
     if (group === undefined) {
       this.#counters.refused++;
       done(failureReply("unreachable", "This node does not know yet who it is."), null);

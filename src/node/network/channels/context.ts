@@ -34,10 +34,6 @@ export interface ChannelsProcess {
   /** Whether this node leads the system group, and so removes dead members. */
   decides(): boolean;
   isUp(node: NodeId): boolean;
-  /** 0: it cannot be reached. */
-  versionOf(node: NodeId): number;
-  /** The version that all nodes have committed to. */
-  clusterVersion(): number;
   /** The round trip to allow for, to any node. */
   roundTrip(): number;
   /** The verdict of peer-to-peer membership; null if it has none. */

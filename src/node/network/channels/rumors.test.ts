@@ -40,15 +40,6 @@ test("a message that is too large for a rumor is sent directly, and overtakes no
   expect(recorder.heard("n3").map(({ length }) => length)).toEqual([2, large.length, 2]);
 });
 
-test("until all nodes are upgraded it is an ordinary channel", () => {
-  const story = new Story({ defaultShards: 1, peerVersion: 4 });
-  const recorder = listening(story, "rumor");
-  cutLink(story.cluster);
-  recorder.publish("n1");
-  story.pass(200);
-  expect([recorder.heard("n2"), recorder.heard("n3")]).toEqual([["m1"], []]);
-});
-
 test.each(seeds(extent({ gate: 1, soak: 10 })))(
   "seed %i: nine nodes hear each message once and in its node's order, while frames are lost and a node crashes",
   (seed) => {

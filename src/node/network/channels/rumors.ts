@@ -22,7 +22,6 @@
 import { unreachable } from "../../../core/assert.ts";
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { type NodeId, nodeId } from "../../../core/ids.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import {
   DEFAULT_RUMOR_OPTIONS,
@@ -123,9 +122,9 @@ export class ChannelRumors {
         this.#context.send(peer, encodeChannelFrame(GUARANTEES.indexOf("rumor"), each));
   }
 
-  /** The other nodes that can be reached now, and that understand rumors. */
+  /** The other nodes that can be reached now. */
   #peers(): readonly NodeId[] {
-    return this.#context.others().filter((node) => this.#context.versionOf(node) >= SINCE.rumors);
+    return this.#context.others().filter((node) => this.#context.isUp(node));
   }
 
   #beginRound(): void {

@@ -21,7 +21,7 @@ export interface BridgesHost {
   isPeer(node: NodeId): boolean;
   /** The instance id of that node's data directory, if it is known. */
   instanceOf(node: NodeId): string | undefined;
-  /** Whether the node is connected, and understands probes. */
+  /** Whether the node is connected. */
   isNeighbour(node: NodeId): boolean;
   neighbours(): readonly NodeId[];
   /** The peers to which this node should be connected, and is not. */

@@ -4,8 +4,7 @@
 import type { NodeId } from "../../../core/ids.ts";
 import { type Fingers, fingersOf, resolve } from "../../../core/placement/fingers.ts";
 import { buildRing } from "../../../core/placement/ring.ts";
-import { SINCE } from "../../../core/versions.ts";
-import { type Catalog, committedVersion } from "../../catalog/state.ts";
+import { type Catalog } from "../../catalog/state.ts";
 
 export class Layout {
   /** All nodes with `mesh: subset`. */
@@ -23,7 +22,7 @@ export class Layout {
   readonly #fingers: Fingers | null = null;
 
   constructor({ nodes, groups, systemVoters }: Catalog, self: NodeId) {
-    const members = nodes.filter((node) => node.mesh === "subset" && committedVersion(node) >= SINCE.mesh);
+    const members = nodes.filter((node) => node.mesh === "subset");
     this.members = new Set(members.map(({ id }) => id));
     this.hubs = systemVoters;
     this.isHub = systemVoters.includes(self);

@@ -55,7 +55,6 @@ class Process {
       (_error, mesh) => (this.#mesh = mesh!),
     );
     const others = members.filter((member) => member !== id);
-    this.#mesh.runAs(PEER_VERSION);
     this.#mesh.identify(
       { cluster: "c", node: this.id, instance },
       new Map(others.map((peer) => [nodeId(peer), { ...ADDRESS, instance: `disk ${peer}` }])),

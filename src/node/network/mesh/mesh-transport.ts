@@ -10,7 +10,6 @@
 import { CodecError } from "../../../core/bytes.ts";
 import { type Bytes, joined, Pieces } from "../../../core/encoding/pieces.ts";
 import { type NodeId, nodeId } from "../../../core/ids.ts";
-import { SINCE } from "../../../core/versions.ts";
 import {
   type Address,
   type Peer,
@@ -66,7 +65,6 @@ export class MeshTransport implements Transport {
   readonly #circuits = new Map<NodeId, Circuit>();
   readonly #hubReports = new HubReports();
   readonly #bridges: Bridges;
-  #usesBridges = false;
   #ticker: TimerHandle | null = null;
   #ticks = 0;
   #isReportDue = false;
@@ -77,8 +75,7 @@ export class MeshTransport implements Transport {
     this.#world = world;
     this.#links = links;
     this.#handlers = handlers;
-    const isNeighbour = (node: NodeId): boolean =>
-      this.#usesBridges && links.versionOf(node) >= SINCE.bridges;
+    const isNeighbour = (node: NodeId): boolean => links.isUp(node);
     this.#bridges = new Bridges({
       clock: world.clock,
       self: () => this.#self,
@@ -124,11 +121,6 @@ export class MeshTransport implements Transport {
   /** The neighbour that relays to the peer while their link is broken. */
   bridgeTo(peer: NodeId): NodeId | undefined {
     return this.#bridges.to(peer)?.via;
-  }
-
-  /** Sets the peer protocol version that this node runs as, which a simulated one may have below its build's. */
-  runAs(version: number): void {
-    this.#usesBridges = version >= SINCE.bridges;
   }
 
   follow(catalog: Catalog): void {
@@ -421,7 +413,7 @@ export class MeshTransport implements Transport {
 /** Combines the hubs' reports on nodes without a direct connection. A node is down if no hub reaches it. */
 class HubReports {
   /** The minimum peer protocol version of the nodes on the ring. */
-  version: number = SINCE.mesh;
+  version = 1;
   readonly #heard = new Map<NodeId, LivenessReport>();
   /** Null until a hub has reported. */
   #down: ReadonlySet<NodeId> | null = null;
@@ -444,7 +436,7 @@ class HubReports {
   combine(hubs: readonly NodeId[]): boolean {
     const heard = hubs.flatMap((hub) => this.#heard.get(hub) ?? []);
     if (heard.length === 0) return false;
-    this.version = Math.max(SINCE.mesh, Math.min(...heard.map(({ version }) => version)));
+    this.version = Math.min(...heard.map(({ version }) => version));
     const lists = heard.map(({ down }) => new Set(down));
     const down = heard[0]!.down.filter((node) => lists.every((list) => list.has(node)));
     const before = this.#down;

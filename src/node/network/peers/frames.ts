@@ -99,7 +99,7 @@ export type ForwardedOutcome =
 
 export interface ForwardedResponse {
   readonly id: number;
-  /** Null, from `SINCE.forwardProgress` on: the request takes long and advances, and its outcome will follow. */
+  /** Null: the request takes long and advances, and its outcome will follow. */
   readonly outcome: ForwardedOutcome | null;
 }
 

@@ -1,6 +1,5 @@
 /** The size limit of a shard, by the catalog. */
 import type { GroupId } from "../../../core/ids.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { shareOf, type WantedBound } from "./share.ts";
 import type { RoutingTable } from "../../catalog/routing-table.ts";
 
@@ -11,11 +10,10 @@ export function wantedBoundOf(table: RoutingTable, group: GroupId): WantedBound 
   if (keyspace === undefined || shard === undefined) return null;
   const { groups, layout, limits } = keyspace;
   const { maxBytes = 0, eviction = "noeviction" } = limits;
-  const lends =
-    maxBytes > 0 && groups.length > 1 && groups[shard] === group && table.clusterVersion >= SINCE.loans;
+  const lends = maxBytes > 0 && groups.length > 1 && groups[shard] === group;
   return {
     catalogVersion: table.catalog.version,
-    limit: shareOf(keyspace, shard, table.clusterVersion),
+    limit: shareOf(keyspace, shard),
     policy: eviction,
     sharing: lends ? { maxBytes, groups, shard, step: layout?.step ?? 0 } : null,
   };

@@ -1,9 +1,7 @@
 /** Divides a keyspace's size limit among its shards. */
 import type { KeyspaceSpec } from "../../../api/keyspaces.ts";
 import type { GroupId } from "../../../core/ids.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { Bound } from "../../../data/engine/limits/bound.ts";
-import { shareBySlots } from "../../compat/replicas.ts";
 
 /** The shards that have one limit, and which of them this is. */
 export interface Sharing {
@@ -19,13 +17,8 @@ export interface WantedBound extends Pick<Bound, "catalogVersion" | "limit" | "p
 }
 
 /** The shard's share in bytes; 0 without a limit. */
-export function shareOf(
-  { limits: { maxBytes = 0 }, shards, layout }: KeyspaceSpec,
-  shard: number,
-  clusterVersion: number,
-): number {
+export function shareOf({ limits: { maxBytes = 0 }, shards, layout }: KeyspaceSpec, shard: number): number {
   if (maxBytes === 0 || layout?.bySlot !== true) return Math.ceil(maxBytes / shards);
-  if (clusterVersion < SINCE.loans) return shareBySlots(maxBytes, layout, shard);
   // Resharding changes no share, so their sum is right at every moment. New shards borrow what they need.
   return shard < layout.homes! ? Math.ceil(maxBytes / layout.homes!) : 1;
 }

@@ -487,7 +487,6 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   }
 
   #send(to: NodeId, message: unknown): void {
-    if (this.host.versionOf(to) < this.protocol.sinceVersion(message)) return;
     if (this.#readers.isLeftOut(to)) return;
     this.#io.send(to, message);
   }

@@ -1,6 +1,5 @@
 /** The timers of an ordered replica, with election timeouts that allow for slow nodes. */
 import type { Millis } from "../../../core/replication/machine.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
 import type { OrderedBase } from "./ordered-base.ts";
 
@@ -32,11 +31,7 @@ export class ReplicaTimers extends MachineTimers<string> {
     super(host.clock, host.random, host.pulses, (timer) => {
       if (timer === "election" && replica.isReadyToCampaign) host.elections.enter(replica);
       else {
-        // An older node that does not support quiescence would just miss its heartbeats.
-        const activeGroups =
-          carriesGroupCount(timer) && host.clusterVersion() >= SINCE.activeGroupLimit
-            ? host.activeGroups.size
-            : 0;
+        const activeGroups = carriesGroupCount(timer) ? host.activeGroups.size : 0;
         replica.step({ type: "timer", timer, late: host.lateness(), activeGroups });
       }
     });

@@ -5,7 +5,6 @@
 import { binaryString } from "../../../core/bytes.ts";
 import type { Seen } from "../../../core/replication/seen.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { type Pieces, piecesOf, type PieceSource, type MergingShard } from "../../../data/merging/index.ts";
 import type { HostedReplica } from "../hosted.ts";
 import { Request } from "../request.ts";
@@ -45,7 +44,6 @@ export class LargeWrites {
         maxValueBytes: host.maxValueBytes(group),
         now: host.proposalTime(),
       }),
-      canTrim: () => host.clusterVersion() >= SINCE.trim,
       elementsOf: (key) => {
         let elements = 0;
         if (replica.isRunning) replica.guard(() => (elements = state.elementsOf(key)));

@@ -28,7 +28,6 @@ import { eventsOf } from "../../../core/replication/seen.ts";
 import type { MergeRun, MergingShard } from "../../../data/merging/index.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
-import { failsOnLongAnswers } from "../../compat/replicas.ts";
 import type { ReplicaHost } from "../host.ts";
 import { HostedReplica, type Place } from "../hosted.ts";
 import { MachineIo } from "../hosting/machine-io.ts";
@@ -133,7 +132,6 @@ export class MergingReplica extends HostedReplica<MergingHost> {
       fetchMissing: () => this.#exchangeWithAny(),
       epoch: () => this.#members.quorums?.epoch ?? 0,
       appliedIndex: () => this.#appliedIndex,
-      mayShare: () => !this.#members.holders.some((node) => failsOnLongAnswers(host.versionOf(node))),
       newRequest: () => this.newRequest(),
       ask: (id, r, reading, digest) => this.#step({ type: "read", id, r, reading, digest }),
     });

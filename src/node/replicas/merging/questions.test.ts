@@ -59,13 +59,6 @@ test("short quorum reads share one query, and run once if the replicas agree", (
   expect(story.replica.appliedIndex).toBe(appliedIndex);
 });
 
-test("while a holder runs release 0.1.0, each read asks alone", () => {
-  const story = new Reading();
-  story.do("n2", "set q:a 1", { quorum: 3 });
-  vi.spyOn(story.host("n1").node!.running!.context.transport, "versionOf").mockReturnValue(1);
-  expect(story.read(["get q:a", "get q:b"])).toEqual({ answers: ["1", null], questions: [2, 2] });
-});
-
 test("each read in a shared query sees acknowledged writes that its replica missed", () => {
   const story = new Reading();
   for (const key of ["a", "b", "c"]) story.do("n2", `set q:${key} old`, { quorum: 3 });
@@ -87,7 +80,6 @@ test("reads of different states do not share a digest", () => {
     state: { describe: (trace: Trace) => trace.points },
     access: { queueRead: vi.fn(), runRead },
     appliedIndex: () => index,
-    mayShare: () => true,
     newRequest: () => index,
   };
   const questions = new QuorumReads(parts as unknown as QuestionParts, vi.fn());

@@ -24,8 +24,6 @@ export interface QuestionParts {
   appliedIndex(): LogIndex;
   /** The epoch of the quorum sets. */
   epoch(): number;
-  /** The other holders refuse an answer that is too long for a frame, instead of failing on it. */
-  mayShare(): boolean;
   newRequest(): RequestId;
   /** Whether the others see the same: `onReady` or `settle` follows. */
   ask(id: RequestId, r: number | null, reading: Uint8Array, digest: Hash64): void;
@@ -83,7 +81,7 @@ export class QuorumReads {
   /** Must be called while the state is as the read saw it. */
   add(read: QuorumRead, r: number | null, trace: Trace, alone: boolean): void {
     const isShort = trace.scopes.length === 0 && trace.points.length <= MAX_ITEMS && trace.bytes <= MAX_BYTES;
-    if (alone || !isShort || (this.#gathering === null && !this.#parts.mayShare())) {
+    if (alone || !isShort) {
       this.#ask([read], r, trace);
       return;
     }

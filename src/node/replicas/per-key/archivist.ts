@@ -6,7 +6,6 @@
 import { binaryString } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import {
   archiveKeyOf,
   type ArchiveStep,
@@ -20,7 +19,6 @@ import { together } from "../../../protocols/paxos/together.ts";
 import type { Request } from "../request.ts";
 
 export interface ArchivistHost {
-  clusterVersion(): number;
   deadlineOf(request: Request): Millis;
   /** Proposes the request as it is, and answers it. */
   pass(key: string, request: Request): void;
@@ -146,7 +144,7 @@ export class Archivist {
       if (view !== null) this.#note(key, view.generation);
       this.#next(key);
     };
-    if (!surveyed?.receipts.length || host.clusterVersion() < SINCE.paxosArchive) return goOn(surveyed);
+    if (!surveyed?.receipts.length) return goOn(surveyed);
     const stored: Receipt[] = [];
     const store = (receipt: Receipt, done: (ok: boolean) => void): void =>
       host.step(archiveKeyOf(key, receipt.name), { kind: "store", receipt }, deadline, (view) => {

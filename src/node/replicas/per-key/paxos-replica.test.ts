@@ -3,7 +3,6 @@ import { expect, test } from "vitest";
 import { extent } from "../../../../test/extent.ts";
 import { soakTest } from "../../../../test/soak.testkit.ts";
 import { Failure } from "../../../core/reply.ts";
-import { PEER_VERSION } from "../../../core/world.ts";
 import { MAX_RECEIPTS, SESSION_IDLE_MS } from "../../../data/shard/per-key/receipts.ts";
 import type { CallOptions } from "../../api.ts";
 import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
@@ -13,8 +12,8 @@ import { commandCall } from "../../../sim/operations/workload.ts";
 const NAMES = ["n1", "n2", "n3"];
 
 class PaxosStory extends Story {
-  constructor(nodes = 3, peerVersion: number = PEER_VERSION) {
-    super({ nodes, defaultShards: 1, peerVersion });
+  constructor(nodes = 3) {
+    super({ nodes, defaultShards: 1 });
     this.createKeyspace({ name: "p", replication: "paxos", shards: 1 });
     this.pass(300);
   }
@@ -347,11 +346,3 @@ test.each(extent({ gate: [], soak: [30, 80, 130, 200, 300] }))(
     expect(story.many(count, (i) => ["n3", "incr p:n", keyed((i + 1) % count)])).toEqual(answers);
   },
 );
-
-test("in a version 5 cluster, a key refuses idempotency keys beyond its limit", () => {
-  const story = new PaxosStory(3, 5);
-  story.many(MAX_RECEIPTS, (i) => ["n1", "incr p:n", keyed(i)]);
-  expect(story.do("n2", "incr p:n", keyed(4))).toBe(5);
-  expect(story.do("n2", "incr p:n", keyed(MAX_RECEIPTS))).toMatch(/Too many replies/);
-  expect(story.slots()).toEqual([1, 1, 1]);
-});

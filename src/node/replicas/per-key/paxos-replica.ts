@@ -72,7 +72,6 @@ export class PaxosReplica extends HostedReplica {
     readLast: (request, done) => this.#propose(request, SESSIONS_KEY, onKey("get", SESSIONS_KEY), done),
   });
   readonly #archivist = new Archivist({
-    clusterVersion: () => this.host.clusterVersion(),
     deadlineOf: (request) => this.#deadlineOf(request),
     pass: (key, request) =>
       this.#submit(request, key, request.operation, (outcome) => answer(request, outcome)),

@@ -17,7 +17,6 @@ import type { Incident, QuarantineInfo } from "../../../api/quarantine.ts";
 import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { Failure } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 import type { Operation } from "../../../data/engine/log/batch.ts";
@@ -179,8 +178,7 @@ export class Quarantine {
   #send(message: QuarantineMessage, peers = this.#parts.catalog().nodes.map(({ id }) => id)): void {
     const { transport, self } = this.#parts;
     const frame = encodeJsonFrame("quarantine", message);
-    for (const peer of peers)
-      if (peer !== self && transport.versionOf(peer) >= SINCE.quarantine) transport.send(peer, frame);
+    for (const peer of peers) if (peer !== self && transport.isUp(peer)) transport.send(peer, frame);
     transport.flush();
   }
 

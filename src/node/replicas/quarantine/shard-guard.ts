@@ -121,7 +121,7 @@ export class ShardGuard implements QuarantineGuard {
     return new WatchedRead(this.#detector, this.#parts.store, operation, run, refused);
   }
 
-  /** False while some nodes run a version that does not support holds. */
+  /** False while the directory may go back to release 0.1.0, which would break a promise to hold an entry. */
   #mayHold(): boolean {
     return Math.max(this.#parts.committedVersion, this.#parts.clusterVersion()) >= SINCE.quarantine;
   }

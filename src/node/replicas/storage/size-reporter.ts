@@ -1,6 +1,5 @@
 /** Measures this node's replicas and free space for the planner (catalog/planner/SPEC.md). */
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../../core/ids.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { StateStore } from "../../../io/storage/state/state-store.ts";
 import { SHED_ABOVE } from "../../catalog/planner/room.ts";
 import type { SizeReport } from "../../catalog/planner/sizes.ts";
@@ -36,8 +35,8 @@ export class SizeReporter {
 
   /** Called once a second. A node with room sends nothing. */
   sweep(): void {
-    const { table, replicas } = this.#node;
-    if (++this.#sweeps % SWEEPS_PER_CHECK !== 0 || table().clusterVersion < SINCE.sizes) return;
+    const { replicas } = this.#node;
+    if (++this.#sweeps % SWEEPS_PER_CHECK !== 0) return;
     this.#sizeOf(null, (stored) => {
       if (stored !== null && stored > SHED_ABOVE * (stored + this.#space.spareAt(this.#node.self)))
         this.#tell(replicas.ordered(SYSTEM_GROUP)?.leader ?? null, PRESSURE_TOPIC, null);

@@ -3,7 +3,6 @@ import type { ErrorCode } from "../../../core/errors.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { majorityOf, waitsForAll } from "../../../core/replication/in-sync.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { Clock, Disk } from "../../../core/world.ts";
 import { callsOf, type Operation } from "../../../data/engine/log/batch.ts";
 import { spaceNeedOf, type Trial } from "../../../data/shard/space-need.ts";
@@ -199,7 +198,6 @@ export class Space {
   #tellRoom(): void {
     const { self, isUp, send } = this.#node;
     const table = this.#node.table();
-    if (table.clusterVersion < SINCE.roomReports) return;
     // With a full log the node takes no more entries, so its memory stops growing.
     const report = this.#peers.report(this.#own.room, this.isLow && this.#state.overloaded && this.canLog);
     if (report === null) return;

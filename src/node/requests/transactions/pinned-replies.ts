@@ -7,7 +7,6 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import { type GroupId, groupId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure, NullArray, type Reply, Status } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 import {
   decodeKept,
@@ -44,9 +43,7 @@ export function pinsOf(
   decider: GroupId,
 ): MayHold | undefined {
   const mayHold: MayHold = (holder, source) => pinAllows(table, holder, source);
-  return table.clusterVersion < SINCE.replyReferences || groups.every((group) => mayHold(decider, group))
-    ? undefined
-    : mayHold;
+  return groups.every((group) => mayHold(decider, group)) ? undefined : mayHold;
 }
 
 export interface Keeping {

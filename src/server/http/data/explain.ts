@@ -67,7 +67,7 @@ const explain = route("GET /explain", {
   answers: { 200: { description: "The explanation.", schema: explanation } },
   run: async ({ incoming: { node, keyspace } }) => ({
     body: {
-      ...explainKeyspace(keyspace, node.measuredLegs(keyspace.name), node.clusterVersion ?? 1),
+      ...explainKeyspace(keyspace, node.measuredLegs(keyspace.name)),
       risk: explainRisk(keyspace, await timesOf(node, keyspace)),
       leaders: promisesOf(keyspace.replication).leader ? await leadersOf(node, keyspace) : null,
     },

@@ -105,19 +105,14 @@ function whenKept(
   else if (!isKnown) later();
   else
     askSizes(session, keyspace, (reports) =>
-      reports.every((report, shard) => keeps(session, keyspace, shard, report)) ? done() : later(),
+      reports.every((report, shard) => keeps(keyspace, shard, report)) ? done() : later(),
     );
 }
 
-function keeps(
-  { server }: Session,
-  keyspace: KeyspaceInfo,
-  shard: number,
-  report: SizeReport | null,
-): boolean {
+function keeps(keyspace: KeyspaceInfo, shard: number, report: SizeReport | null): boolean {
   if (report === null) return false;
   const [, , limit, policy, isSettled] = report;
   const { eviction = "noeviction" } = keyspace.limits;
-  const share = shareOf(keyspace, shard, server.node.clusterVersion ?? 0);
+  const share = shareOf(keyspace, shard);
   return limit === share && EVICTION_POLICIES[policy] === eviction && isSettled === 1;
 }

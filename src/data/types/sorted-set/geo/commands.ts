@@ -4,7 +4,6 @@ import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import type { RecordReader } from "../../../../core/records.ts";
 import { Coordinate, Double, Failure, NULL_ARRAY, type Reply } from "../../../../core/reply.ts";
 import { fixedText } from "../../../../core/text/double-text.ts";
-import { SINCE } from "../../../../core/versions.ts";
 import { optionName } from "../../../engine/arguments/arguments.ts";
 import { afterKey } from "../../../engine/collection-commands.ts";
 import type { Args, CommandSpec } from "../../../engine/contract.ts";
@@ -94,7 +93,6 @@ const reading = (form: Form): CommandSpec =>
   readCommand({
     ...form,
     cost: { work: "linear", written: "nothing", reply: "values" },
-    peerVersion: SINCE.redis7,
     run: (records, args, context) => runSearch(form, records, args, context),
   });
 
@@ -109,7 +107,6 @@ function writing(form: Form): CommandSpec {
     },
     keyFlags: source === 1 ? ["OW update", "RO access"] : ["RO access", "OW update"],
     event: source === 1 ? "z geosearchstore" : "z georadiusstore",
-    peerVersion: SINCE.redis7,
     apart: (args) =>
       storingAnswer(args[destinationOf(form, args)!]!, [
         ".geosearch",
@@ -237,7 +234,6 @@ export const geoCommands: readonly CommandSpec[] = [
     name: ".geosearch",
     cost: { work: "linear", written: "nothing", reply: "values" },
     arity: -3,
-    peerVersion: SINCE.redis7,
     run(records, args, context) {
       const form = SEARCHES.find(({ name }) => name === binaryString(args.at(-1)!));
       return form === undefined ? SYNTAX_ERROR : runSearch(form, records, args.slice(0, -1), context);

@@ -2,7 +2,6 @@
 import { binaryBytes } from "../../../../core/bytes.ts";
 import type { RecordWriter } from "../../../../core/records.ts";
 import { Failure, OK } from "../../../../core/reply.ts";
-import { SINCE } from "../../../../core/versions.ts";
 import { keyArg } from "../../../engine/arguments/arguments.ts";
 import { CANNOT_MERGE } from "../../../engine/cannot-merge.ts";
 import type { CommandSpec } from "../../../engine/contract.ts";
@@ -77,7 +76,6 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     doc: ["hyperloglog", "2.8.9", "Counts elements in a sketch of at most 12 KiB"],
     arity: -2,
     keyFlags: ["RW insert"],
-    peerVersion: SINCE.redis7,
     event: "$ pfadd",
     cannotMerge: CANNOT_MERGE.part,
     *run(records, args, context) {
@@ -96,7 +94,6 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     arity: -2,
     keys: allKeys,
     keyFlags: ["RW access"],
-    peerVersion: SINCE.redis7,
     apart: (args) => withStrings(args, (operands) => answering(atOnce(ofUnion(operands, estimate)))),
     *run(records, args, context) {
       if (args.length > 1) return yield* ofUnion(findStrings(records, context, args), estimate);
@@ -114,7 +111,6 @@ export const hyperLogLogCommands: readonly CommandSpec[] = [
     arity: -2,
     keys: allKeys,
     keyFlags: ["RW access insert", "RO access"],
-    peerVersion: SINCE.redis7,
     event: "$ pfadd",
     cannotMerge: CANNOT_MERGE.moves,
     apart: (args) =>
