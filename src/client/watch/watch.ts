@@ -125,8 +125,8 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   /** The cluster of these positions; undefined for a keyspace in etcd. */
   #cluster: number | undefined;
   /**
-   * Set if `from` belongs to another cluster, or was merged for a client before 0.4.0. The watch then only fetches
-   * the current revision for its error.
+   * Set if `from` belongs to another cluster, or was merged for a client before 0.4.0. The watch then only
+   * fetches the current revision for its error.
    */
   #isForeign = false;
   #bytes = 0;

@@ -154,7 +154,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
         name,
         definition,
         inventory: this.#inventory,
-        request: () => this.#send(this.#target(name, {}), "", [], "upgrade"),
+        request: () => this.#send(this.#target(name, {}), "", [], "upgrade") as Promise<string[]>,
         sleep: (duration) => this.#caller.driver.sleep(duration),
       }),
     );

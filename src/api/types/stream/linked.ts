@@ -59,7 +59,7 @@ export function encodeLatest(id: Uint8Array, previous: Uint8Array, value: Uint8A
   return writer.finish();
 }
 
-/** Release 0.3.0 finds no id in it, and reads the stream. */
+/** For two values in one append, as copies up to 1.4.0 send them. */
 export function encodePair(first: Uint8Array, second: Uint8Array): Uint8Array {
   writer.u8(0);
   writer.bytes(first);

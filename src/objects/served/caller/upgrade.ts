@@ -31,8 +31,8 @@ interface Upgrading {
   readonly name: string;
   readonly definition: Definition;
   readonly inventory: Inventory;
-  /** Has the owner load the object. From 0.6.0 on, it answers with the names of the tables that it keeps up. */
-  request(): Promise<unknown>;
+  /** Has the owner load the object. It answers with the names of the tables that it keeps up. */
+  request(): Promise<readonly string[]>;
   sleep(duration: Millis): Promise<void>;
 }
 
@@ -67,7 +67,7 @@ export async function upgradeObject(object: Upgrading): Promise<"upgraded" | "cu
 
   const problems: string[] = [];
   let rows: FailedRow[] = [];
-  for (const table of await passedTables(object, declared)) {
+  for (const table of await passedTables(object)) {
     const declaration = table.version === version ? declared?.get(table.name) : undefined;
     const [field] = declaration === undefined ? [] : missingIndexes(table, declaration);
     if (field !== undefined) throw outdated(`Its server has no index of ${table.name} by ${field}.`);
@@ -113,18 +113,19 @@ async function passedTriggers(
 }
 
 /** Resolves to the tables that the owner keeps up, once it has passed over them. */
-async function passedTables(
-  { name, definition: { version }, inventory, request, sleep }: Upgrading,
-  declared: ReadonlyMap<string, unknown> | null,
-): Promise<StoredTable[]> {
-  let answer = await request();
-  const isKeptUp = (table: StoredTable): boolean =>
-    Array.isArray(answer) ? answer.includes(table.name) : (declared?.has(table.name) ?? true);
+async function passedTables({
+  name,
+  definition: { version },
+  inventory,
+  request,
+  sleep,
+}: Upgrading): Promise<StoredTable[]> {
+  let keptUp = await request();
   for (let [last, stalls] = ["", 0]; ; await sleep(POLL_MS)) {
     const found = await inventory.find(name);
     if (found === null) return [];
     if (found.version < version) throw outdated(`No server has version ${version} of the class.`);
-    const tables = found.tables.filter(isKeptUp);
+    const tables = found.tables.filter((table) => keptUp.includes(table.name));
     const unfinished = tables.find(({ cursor }) => cursor !== undefined);
     if (unfinished === undefined) return tables;
     const position = tableField(unfinished.id, unfinished.pass?.dryRun ?? unfinished.cursor!);
@@ -133,7 +134,7 @@ async function passedTables(
       const problem = `No row of ${unfinished.name} was rewritten within ${MAX_STALL_MS} ms.`;
       throw new KvorumError("timeout", problem, "Its keyspace may be full. The server's onError says why.");
     }
-    if (stalls % POLLS_PER_REQUEST === 0) answer = await request();
+    if (stalls % POLLS_PER_REQUEST === 0) keptUp = await request();
   }
 }
 

@@ -67,7 +67,7 @@ export interface Change {
   readonly end?: ListEnd | undefined;
   /** Null: the class's `allow` refuses. */
   readonly error?: ErrorRecord | null;
-  /** The view has no result until an index is built. Gateways of 0.5.0 go by `error`, and open it again. */
+  /** The view has no result until an index is built. */
   readonly waits?: true;
 }
 

@@ -108,14 +108,11 @@ export class Placement {
     object.resume();
   }
 
-  async #send(object: string, wanted: Release | "earlier"): Promise<boolean> {
+  #send(object: string, wanted: Release | "earlier"): Promise<boolean> {
     const own = this.#backend.definition.release;
-    const leaves = await this.#moveTo(object, (server, all) =>
+    return this.#moveTo(object, (server, all) =>
       wanted === "earlier" ? server.id !== "" && !covers(all, server, own) : isOf(server, wanted),
     );
-    // Servers up to 0.6.0 do not say that they have moved an object, so one that comes back at once stays too.
-    if (leaves) this.#keptUntil.set(object, this.#now + RETRY_MS);
-    return leaves;
   }
 
   #isKept(object: string): boolean {

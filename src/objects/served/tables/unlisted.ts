@@ -1,5 +1,5 @@
 /**
- * Tells `onError` of values that an index leaves out. Programs of 0.5.0 may store such rows, so their calls succeed.
+ * Tells `onError` of values that an index leaves out. The calls that store them still succeed.
  */
 import { sortable } from "../../../api/objects/indexes.ts";
 import { KvorumError } from "../../../core/errors.ts";
