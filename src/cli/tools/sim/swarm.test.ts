@@ -31,6 +31,17 @@ test("a swarm with a restore and a recovery is correct, and its seed replays it"
   expect((await check(1, chosen)).hash).toBe(hash);
 });
 
+soakTest("objects and a followed backup stay correct while the nodes restart under a hold", async () => {
+  const chosen = {
+    swarm: ["objects", "following", "upgrade"],
+    mix: "crashes",
+    nodes: 3,
+    duration: 5000,
+  } as const;
+  const { pairs } = await check(1, chosen);
+  expect(pairs).toEqual(expect.arrayContaining(["objects+upgrade", "following+upgrade"]));
+});
+
 soakTest(
   "every moment of a followed backup is a state that existed, and the seed replays the run",
   async () => {
