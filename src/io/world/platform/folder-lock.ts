@@ -68,8 +68,17 @@ function socketsFor(name: string): (() => Promise<Release | null>)[] {
   // Node.js 20 fills an abstract address up with zeros, and later versions do not, which makes it another
   // address. They listen on both. Bun refuses an address of the full length.
   const takesBoth = IS_LINUX && !IS_BUN && Number.parseInt(process.versions.node, 10) >= 22;
-  const addresses = takesBoth ? [address.padEnd(SOCKET_ADDRESS_BYTES, "\0"), address] : [address];
-  return addresses.map((each) => () => listenOn(each));
+  return [...(takesBoth ? [() => listenOnPadded(address)] : []), () => listenOn(address)];
+}
+
+/** Early releases of Node.js 22 refuse the zeros. There, only flock keeps out a process of Node.js 20. */
+async function listenOnPadded(address: string): Promise<Release | null> {
+  try {
+    return await listenOn(address.padEnd(SOCKET_ADDRESS_BYTES, "\0"));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EINVAL") return () => Promise.resolve();
+    throw error;
+  }
 }
 
 /** A socket file on which nobody answers is left over, and is taken over. */
