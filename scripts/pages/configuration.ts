@@ -66,7 +66,7 @@ matters only in names and paths. An ambiguous value is refused, with a message t
 - White space and quotes around a value are stripped, except in \`KVORUM_PASSWORD\`.
 - A variable that looks like a misspelt option (\`KVORUM_RESPPORT\`) is refused. Other unknown \`KVORUM_\`
   variables are ignored with a warning, and so are those that Kubernetes sets for a Service named \`kvorum\`.
-- Text in files and on standard input must be UTF-8, with or without a byte-order mark, and with any line endings.
+- Text in files and on standard input must be UTF-8, with or without a byte-order mark. Lines may end with LF or CRLF.
   Other text is refused with its line number, and so is a zero byte. In Windows PowerShell 5, \`>\` writes UTF-16.
   Convert such a file with \`(Get-Content FILE) | Set-Content -Encoding utf8 FILE\`.
 

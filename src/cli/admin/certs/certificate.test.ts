@@ -1,4 +1,4 @@
-import { createPrivateKey, X509Certificate } from "node:crypto";
+import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { issueAuthority, issueCertificate } from "./certificate.ts";
 
@@ -31,6 +31,11 @@ describe("certificates, as OpenSSL reads them", async () => {
     expect(cert.keyUsage).toEqual(["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"]);
   });
 
+  test("an authority has the key identifier that the command of 1.4.0 puts into what it signs", () => {
+    const spki = ca.publicKey.export({ type: "spki", format: "der" });
+    expect(ca.raw.includes(createHash("sha256").update(spki).digest().subarray(0, 20))).toBe(true);
+  });
+
   test("serial numbers differ", async () => {
     const other = new X509Certificate((await issueCertificate("n1", hosts, authority, VALIDITY)).cert);
     expect(other.serialNumber).not.toBe(cert.serialNumber);
@@ -51,7 +56,6 @@ describe("certificates, as OpenSSL reads them", async () => {
   });
 });
 
-/** Its key identifier is not the SHA-1 hash that the library would compute. */
 const AUTHORITY_OF_1_4_0 = {
   cert: `-----BEGIN CERTIFICATE-----
 MIIBnDCCAUGgAwIBAgIQAQbAnJRk7EkqOgg/upJPgDAKBggqhkjOPQQDAjAdMRsw

@@ -2,7 +2,7 @@
  * Issues X.509 certificates (RFC 5280) with P-256 keys: a certificate authority, and certificates signed by
  * it.
  */
-import { createPrivateKey, generateKeyPairSync, randomBytes, subtle } from "node:crypto";
+import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, subtle } from "node:crypto";
 import { isIP } from "node:net";
 import type * as X509 from "@peculiar/x509";
 
@@ -55,6 +55,10 @@ function generalName(host: string): X509.JsonGeneralName {
   return { type: "ip", value: isIP(host) === 4 ? host : new URL(`http://[${host}]`).hostname.slice(1, -1) };
 }
 
+/** Not the library's SHA-1: the command of 1.4.0 computes an authority's identifier this way when it signs. */
+const keyIdOf = ({ rawData }: X509.PublicKey): string =>
+  createHash("sha256").update(new Uint8Array(rawData)).digest("hex").slice(0, 40);
+
 /** Without an authority, the certificate signs itself. */
 async function issue(
   name: string,
@@ -70,7 +74,7 @@ async function issue(
   });
   const publicKey = new x509.PublicKey(pair.publicKey);
   const subject = new x509.Name([{ CN: [{ utf8String: name }] }]);
-  const ownId = await x509.SubjectKeyIdentifierExtension.create(publicKey);
+  const ownId = new x509.SubjectKeyIdentifierExtension(keyIdOf(publicKey));
   const issuer = authority && new x509.X509Certificate(authority.cert);
   // Copied, not computed: a peer finds the authority by this, and authorities derive it from their key in various ways.
   const issuerId = issuer === null ? ownId : issuer.getExtension(x509.SubjectKeyIdentifierExtension);
