@@ -349,8 +349,6 @@ export interface KvorumNode {
   readonly backup: BackupAccess | null;
   readonly inquiries: Pick<Inquiries, "self" | "serve" | "ask">;
   metrics(): NodeMetrics;
-  /** All nodes understand a `traceparent` in a request. */
-  readonly takesTraces?: boolean;
   /** The version of the protocol between nodes that all members have committed to. */
   readonly clusterVersion?: number;
   /** The refusal that all clients get while the cluster waits for its operator to complete an upgrade. */

@@ -421,10 +421,6 @@ export class Node implements KvorumNode {
     return this.#report.metrics();
   }
 
-  get takesTraces(): boolean {
-    return this.#state.table.takesTraces;
-  }
-
   takeVitals(): Vitals {
     return this.#report.takeVitals();
   }

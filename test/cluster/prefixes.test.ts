@@ -67,7 +67,6 @@ soakTest("keys that 0.2.0 has hidden are named until they are taken over", async
   await cli("exec set carts:a 2");
   node.main = MAIN;
   await cluster.killAndRestart([node]);
-  await expect.poll(() => readFileSync(`${node.directory}.log`, "utf8")).toContain("all nodes are upgraded");
 
   await expect.poll(() => cli("doctor")).toMatch(/carts hides 2 keys[^]*kvorum keyspace take-over carts/);
   expect(await cli("export ~/first.jsonl")).toMatch(

@@ -1,28 +1,36 @@
-/** The way back from an upgrade that is held, to each release that has one. */
+/** The way back from an upgrade that is held, to each release that links with this one. */
 import { execFile } from "node:child_process";
-import { readdirSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { REPLICATIONS } from "../../src/core/replication/replications.ts";
-import { PEER_VERSION } from "../../src/core/world.ts";
+import { OLDEST_PEER_VERSION, PEER_VERSION } from "../../src/core/world.ts";
 import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";
 import { MAIN } from "../runner/bundle.ts";
 import { TestCluster, type TestNode } from "./cluster.testkit.ts";
 import { hasRelease, mainOf, RELEASE_IN_HISTORY, releasesFrom } from "./released.testkit.ts";
-import { answers, expectWhole, Load, scratchFolder, succeeds, switching, urlOf } from "./upgrade.testkit.ts";
+import {
+  answers,
+  expectWhole,
+  filesOf,
+  Load,
+  scratchFolder,
+  succeeds,
+  switching,
+  urlOf,
+} from "./upgrade.testkit.ts";
 
-/** Their stored form changes with cluster version 6. */
 const REWRITES = ["incr c", "del c", "incr c", "expire c 9000", "expire c 8000", "hincrby h f 1", "hdel h f"];
 
 /** It builds a release, and restarts nodes nine times under load. On a slow machine that takes 40 s, and 10 s each. */
 const LIMIT = { timeout: 600_000 };
 
-/** 1.3.0 has today's cluster version, so an upgrade from it has nothing to hold. */
-const EARLIER = releasesFrom("0.3.0").filter(([version]) => version !== "1.3.0" || PEER_VERSION > 12);
+/** While the releases share today's cluster version, a hold is one of the next upgrade. */
+const HELD = PEER_VERSION > OLDEST_PEER_VERSION ? "held" : "next-held";
 
-for (const [version, commit] of EARLIER.slice(extent({ gate: -1, soak: 0 })))
+for (const [version, commit] of releasesFrom("1.3.0").slice(extent({ gate: -1, soak: 0 })))
   test(
     `a held upgrade of ${version} goes back from all nodes, and is finished the second time`,
     LIMIT,
@@ -40,11 +48,10 @@ for (const [version, commit] of EARLIER.slice(extent({ gate: -1, soak: 0 })))
       const load = new Load([n1, n2, n3], REPLICATIONS);
       onTestFinished(() => load.stop());
       const switchTo = switching(cluster, load);
-      const files = readdirSync(n2.directory);
+      const files = filesOf(n2);
 
       await switchTo(MAIN, n1);
       await succeeds(n1, "upgrade", "hold");
-      expect(await n1.admin({ type: "upgrade-finish" })).not.toMatchObject({ ok: true });
       await switchTo(MAIN, n2, "SIGKILL");
       // The last node is replaced, so the release will get a directory that it has not made.
       await succeeds(n3, "node", "ok-to-stop", "n3", "--timeout", "0");
@@ -64,10 +71,11 @@ for (const [version, commit] of EARLIER.slice(extent({ gate: -1, soak: 0 })))
       const backup = join(scratchFolder(), "backup");
       await succeeds(n2, "backup", backup);
       await succeeds(n2, "keyspace", "drop", "held", "--yes");
-      expect((await n3.status())?.upgrade).toMatchObject({ state: "held", waitsFor: [], committed: [] });
-      expect(await (await fetch(`${urlOf(n2)}/metrics`)).text()).toMatch(/upgrade_state\{state="held".*\} 1/);
-      // Earlier releases ignore the list of recent starts.
-      expect(readdirSync(n2.directory).filter((file) => file !== "starts.json")).toEqual(files);
+      expect((await n3.status())?.upgrade).toMatchObject({ state: HELD, waitsFor: [], committed: [] });
+      expect(await (await fetch(`${urlOf(n2)}/metrics`)).text()).toMatch(
+        new RegExp(`upgrade_state\\{state="${HELD}".*\\} 1`),
+      );
+      expect(filesOf(n2)).toEqual(files);
 
       await switchTo(older, n3);
       await switchTo(older, n2, "SIGKILL");
@@ -78,8 +86,9 @@ for (const [version, commit] of EARLIER.slice(extent({ gate: -1, soak: 0 })))
       await answers(n1, ["get", "held:c"], /^1$/);
 
       for (const node of cluster.nodes) await switchTo(MAIN, node);
-      expect((await n1.status())?.upgrade?.state).toBe("held");
+      expect((await n1.status())?.upgrade?.state).toBe(HELD);
       await succeeds(n1, "upgrade", "finish");
+      expect((await n1.status())?.upgrade?.state).toBe("none");
       expect(await n1.metric("cluster_version")).toBe(PEER_VERSION);
       await load.progress();
       await expectWhole(cluster, load);

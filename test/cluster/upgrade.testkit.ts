@@ -1,5 +1,5 @@
 /** Clients that write and check their writes, while nodes change their version. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -7,9 +7,6 @@ import { Redis } from "ioredis";
 import { expect, onTestFinished } from "vitest";
 import { fakeProcess } from "../../src/cli/shared/context.testkit.ts";
 import { sleep, type TestCluster, type TestNode, until } from "./cluster.testkit.ts";
-
-/** The protocols of 0.1.0, each with a keyspace of that name. */
-export const PROTOCOLS = ["raft", "gossip", "quorum"] as const;
 
 /** Fills logs quickly, and stays below the size of value files, which close the way back. */
 const padded = (key: string): string => key.padEnd(key.startsWith("raft") ? 50_000 : 0);
@@ -43,7 +40,7 @@ export class Load {
   readonly #done: Promise<void>;
   readonly #stopping = new AbortController();
 
-  constructor(nodes: readonly TestNode[], keyspaces: readonly string[] = PROTOCOLS) {
+  constructor(nodes: readonly TestNode[], keyspaces: readonly string[]) {
     this.#keyspaces = keyspaces;
     this.#done = this.#run(nodes);
   }
@@ -91,6 +88,9 @@ export class Load {
 }
 
 export const logOf = (node: TestNode): string => readFileSync(`${node.directory}.log`, "utf8");
+/** Without the list of recent starts, which earlier releases ignore. */
+export const filesOf = (node: TestNode): string[] =>
+  readdirSync(node.directory).filter((file) => file !== "starts.json");
 export const urlOf = (node: TestNode): string => `http://127.0.0.1:${node.ports.http}`;
 
 /**

@@ -5,7 +5,6 @@ export const SAMPLE: readonly string[] = [
   // Every protocol under faults, and the stories that cost next to nothing.
   "src/cli/admin/doctor/cluster-checks.test.ts",
   "src/client/streams/streams.test.ts",
-  "src/node/compat/version-checks.test.ts",
   "src/node/cluster/manual-transfer.test.ts",
   "src/node/cluster/controller.test.ts",
   "src/node/network/peers/loads.test.ts",
@@ -82,6 +81,7 @@ export const ALWAYS_IN_CI: readonly string[] = [
   "test/cluster/chaos/raft.test.ts",
   "test/cluster/large/large.test.ts",
   "test/cluster/upgrade-held.test.ts",
+  "test/cluster/upgrade-stopped.test.ts",
   "test/cluster/upgrade.test.ts",
   "test/correctness/planted/planted.test.ts",
   "test/correctness/replay/last-release.test.ts",

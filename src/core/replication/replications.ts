@@ -2,7 +2,6 @@
  * The replication protocols that a keyspace can choose, with the guarantees of each. The client, CLI, catalog
  * and endpoints decide by these rows, never by a protocol's name.
  */
-import { SINCE } from "../versions.ts";
 import type { Ack } from "./machine.ts";
 
 /**
@@ -53,8 +52,6 @@ interface Promises {
   readonly views?: true;
   /** Every replica answers linearizable reads, as a rule without asking another. */
   readonly localReads?: true;
-  /** The peer protocol version that introduced this protocol. */
-  readonly since?: number;
 }
 
 const MERGING = {
@@ -79,7 +76,6 @@ const PROMISES = {
     consistency: ["linearizable", "sequential", "stale"],
     acks: true,
     views: true,
-    since: SINCE.views,
   },
   chain: {
     localReads: true,
@@ -88,7 +84,6 @@ const PROMISES = {
     needs: "view",
     consistency: ["linearizable", "sequential", "stale"],
     views: true,
-    since: SINCE.views,
   },
   active: {
     ordered: true,
@@ -97,7 +92,6 @@ const PROMISES = {
     consistency: ["linearizable", "sequential", "stale"],
     frontEnds: true,
     views: true,
-    since: SINCE.keyspaceChoices,
   },
   gossip: MERGING,
   quorum: { ...MERGING, needs: "quorum" },
@@ -107,7 +101,6 @@ const PROMISES = {
     leader: false,
     needs: "majority",
     consistency: ["linearizable"],
-    since: SINCE.keyspaceChoices,
   },
   etcd: {
     ordered: false,
@@ -115,7 +108,6 @@ const PROMISES = {
     leader: false,
     needs: "engine",
     consistency: ["linearizable"],
-    since: SINCE.keyspaceChoices,
   },
 } as const satisfies Readonly<Record<string, Promises>>;
 

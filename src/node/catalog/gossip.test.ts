@@ -42,12 +42,3 @@ test("running replicas follow the options, and writes arrive as rumors in every 
   expect(alter(story, { mode: "shout" as "push" })).toMatchObject({ code: "bad-request" });
   expect(alter(story, { fanout: 2 }, "default")).toMatchObject({ code: "contradiction" });
 });
-
-test("the options are refused until all nodes are upgraded", () => {
-  const story = new Story({ peerVersion: 4, defaultShards: 1 });
-  const refusal = { ok: false, message: expect.stringMatching(/options of gossip.*upgrade/) };
-  const spec = { ...LIKES, gossip: { fanout: 1 } };
-  expect(story.admin("n1", { type: "keyspace-create", spec })).toMatchObject(refusal);
-  story.createKeyspace(LIKES);
-  expect(alter(story, { fanout: 1 })).toMatchObject(refusal);
-});

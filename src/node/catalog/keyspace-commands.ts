@@ -7,8 +7,8 @@ import { firstAcceptors } from "../../core/replication/per-key.ts";
 import { isExternal, promisesOf, REPLICATIONS } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
 import { SINCE } from "../../core/versions.ts";
-import * as unplanned from "../compat/placement/placement.ts";
-import { awaitedVersion } from "../compat/version-checks.ts";
+import * as unplanned from "./old-data/placement.ts";
+import { optionAwaitingVersion } from "./old-data/awaited-version.ts";
 import { withGossip } from "./gossip.ts";
 import {
   ackOf,
@@ -50,9 +50,8 @@ export function addKeyspace(catalog: Catalog, wanted: KeyspaceDeclaration): Outc
     ? plannedSpec(catalog, wanted)
     : keyspaceSpec(wanted, nodes.length, clusterVersion(catalog));
   if ("code" in spec) return spec;
-  const awaited = awaitedVersion(catalog, spec);
-  if (awaited !== null)
-    return { code: "upgrade-pending", message: `${awaited.what} needs all nodes upgraded.` };
+  const awaited = optionAwaitingVersion(catalog, spec);
+  if (awaited !== null) return { code: "upgrade-pending", message: `${awaited} needs all nodes upgraded.` };
   const groups = newGroups(catalog, spec, 0);
   const keyspace: CatalogKeyspace = {
     ...spec,
@@ -146,7 +145,7 @@ export function alterKeyspace(catalog: Catalog, command: AlterRequest): Outcome 
   if (name === SYSTEM_KEYSPACE && isPlanned(catalog)) return alterSystemGroup(catalog, command);
   const found = keyspaceNamed(catalog, name);
   if (found === undefined) return noKeyspace(name);
-  // Older nodes ignore these fields, so they are refused before they are proposed.
+  // Releases from before the planner ignored these fields.
   const isPlacing = isPlanned(catalog) && movesReplicas(command);
   const keyspace = isPlacing ? withPlacement(catalog, found, command) : found;
   if ("code" in keyspace) return keyspace;

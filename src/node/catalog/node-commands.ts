@@ -2,7 +2,7 @@
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { isExternal } from "../../core/replication/replications.ts";
 import { SINCE } from "../../core/versions.ts";
-import * as unplanned from "../compat/placement/placement.ts";
+import * as unplanned from "./old-data/placement.ts";
 import { withReaders } from "./placement-commands.ts";
 import { hostsOf } from "./planner/hosts.ts";
 import { allowsRegion, Rules } from "./planner/rules.ts";

@@ -27,9 +27,9 @@ export interface NumberReport {
 }
 
 /** Null: the catalog knows enough. */
-export function dueReport(catalog: Catalog, group: CatalogGroup, commandNumber: number): NumberReport | null {
+export function dueReport(group: CatalogGroup, commandNumber: number): NumberReport | null {
   const isDue = commandNumber >= (group.numbers?.reached ?? 0) + REPORT_STEP;
-  if (!isDue || clusterVersion(catalog) < SINCE.newHistories) return null;
+  if (!isDue) return null;
   // Rounded, so that reports are equal while one is under way.
   return { type: "group-counted", group: group.id, reached: commandNumber - (commandNumber % 2 ** 16) };
 }

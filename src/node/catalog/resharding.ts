@@ -23,7 +23,7 @@ import {
 /** The outcome of a `keyspace-alter`, given that of all else that it asks for. */
 export function withResharding(catalog: Catalog, request: AlterRequest, altered: Outcome): Outcome {
   const { name, shards, splitFor, blockerSlot, holds } = request;
-  // Older nodes ignore the number, so it is refused before it is proposed.
+  // Earlier releases ignored the number.
   if (
     "code" in altered ||
     (shards === undefined && holds === undefined) ||

@@ -5,7 +5,6 @@ import { databaseOfKeyspace, isDatabase } from "../../core/keys/databases.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { Site } from "../../core/replication/mesh.ts";
 import { type Consistency, isExternal, isMerging, promisesOf } from "../../core/replication/replications.ts";
-import { SINCE } from "../../core/versions.ts";
 import { ClosedShards } from "./restoring.ts";
 import { isShadow } from "./shadow.ts";
 import {
@@ -58,9 +57,7 @@ export class RoutingTable {
     };
     this.#merging = new Set(catalog.groups.filter(merges).map(({ id }) => id));
     const ordered = catalog.keyspaces.filter(({ replication }) => promisesOf(replication).ordered);
-    this.#numbering = new Set(
-      this.clusterVersion >= SINCE.numberedWrites ? ordered.flatMap(({ groups }) => groups) : [],
-    );
+    this.#numbering = new Set(ordered.flatMap(({ groups }) => groups));
     this.#sites = new Map(catalog.nodes.map((node) => [node.id, node]));
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);
     const databases = catalog.keyspaces.filter(({ name }) => isDatabase(name));
@@ -75,11 +72,6 @@ export class RoutingTable {
       return layout?.bySlot === true ? { ...rest, shards: layout.homes! } : keyspace;
     });
     return (this.#homes = new RoutingTable({ ...this.catalog, keyspaces }));
-  }
-
-  /** All nodes understand a `traceparent` in a request. */
-  get takesTraces(): boolean {
-    return this.clusterVersion >= SINCE.traces;
   }
 
   /** The group keeps sessions of nodes, so that these can repeat writes. */

@@ -39,8 +39,7 @@ export interface NodeAddresses extends Site, UpgradeFields {
   readonly cluster?: string;
   /**
    * The peer protocol version to which the node has committed (`catalog/upgrade.ts`). Kept among the
-   * addresses because older versions copy these into their catalog verbatim. A node started without one, as
-   * simulated nodes are, assumes that all nodes have its version.
+   * addresses because older versions copy these into their catalog verbatim.
    */
   readonly peerVersion?: number;
 }

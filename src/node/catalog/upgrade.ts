@@ -12,10 +12,8 @@
  * towards refusing.
  */
 import { NEEDS_UPGRADE } from "../../core/reasons.ts";
-import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import { isHeld } from "./hold.ts";
@@ -45,49 +43,28 @@ export interface RequiredVersion {
   readonly version: number;
   /** The subject of a sentence. */
   readonly what: string;
-  /** The error until then; `upgrade-pending` by default. */
-  readonly code?: "cross-shard";
 }
 
-const ACROSS_SHARDS: RequiredVersion = {
-  version: SINCE.transactions,
-  what: "An atomic operation over several shards",
-  code: "cross-shard",
-};
-const WITH_MODE: RequiredVersion = { version: SINCE.transactions, what: "An all-or-nothing transaction" };
-
-/** The feature of this operation, run on that many shards, that requires more than `version`. */
-export function requiredVersionOf(
-  operation: Operation,
-  shards: number,
-  version: number,
-): RequiredVersion | null {
+/** The command of this operation that requires more than `version`. */
+export function requiredVersionOf(operation: Operation, version: number): RequiredVersion | null {
   const spec = callsOf(operation).find((call) => call.spec.peerVersion > version)?.spec;
-  if (spec !== undefined) {
-    const what = spec.name.startsWith(".") ? "This request" : spec.name.toUpperCase();
-    return { version: spec.peerVersion, what };
-  }
-  const hasMode = operation.kind === "transaction" && operation.mode !== undefined;
-  const requirement = hasMode ? WITH_MODE : shards > 1 ? ACROSS_SHARDS : null;
-  return requirement !== null && requirement.version > version ? requirement : null;
+  if (spec === undefined) return null;
+  return {
+    version: spec.peerVersion,
+    what: spec.name.startsWith(".") ? "This request" : spec.name.toUpperCase(),
+  };
 }
 
-export const refuseUnsupported = (
+export function refuseUnsupported(
   catalog: Catalog,
-  requirement: RequiredVersion,
+  { version, what }: RequiredVersion,
   versionOf: VersionOf,
-): Failure => failureReply(...whyNotYet(catalog, requirement, versionOf));
-
-export function whyNotYet(
-  catalog: Catalog,
-  { version, what, code }: RequiredVersion,
-  versionOf: VersionOf,
-): [code: ErrorCode, message: string] {
+): Failure {
   const reasons = isHeld(catalog)
     ? "the upgrade is held until `kvorum upgrade finish`"
     : whyOutdated(catalog, version, versionOf);
-  if (reasons !== null) return [code ?? "upgrade-pending", `${what} ${NEEDS_UPGRADE}: ${reasons}.`];
+  if (reasons !== null) return failureReply("upgrade-pending", `${what} ${NEEDS_UPGRADE}: ${reasons}.`);
   // This lasts only moments, so return an error that clients retry.
   const names = catalog.nodes.filter((node) => committedVersion(node) < version).map(({ name }) => name);
-  return ["no-leader", `${what} has to wait for ${names.join(", ")} to complete the upgrade.`];
+  return failureReply("no-leader", `${what} has to wait for ${names.join(", ")} to complete the upgrade.`);
 }

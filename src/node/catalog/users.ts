@@ -93,9 +93,6 @@ export function describeLimits({ connections, requestsPerSecond, bytesPerSecond 
 
 const hasLimits = (limits: UserLimits): boolean => Object.keys(limits).length > 0;
 
-export const setsChannelsOrLimits = ({ channels = [], limits = {} }: UserSet): boolean =>
-  channels.length > 0 || hasLimits(limits);
-
 const checkLimits = (limits: UserLimits): string | null =>
   Object.values(limits).every((limit) => Number.isSafeInteger(limit) && limit > 0)
     ? null

@@ -8,7 +8,6 @@ import { keyOrderOf } from "../../core/placement/layout.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimeAlone } from "../../core/replication/ordered.ts";
 import { isExternal } from "../../core/replication/replications.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Gone } from "../../core/gone.ts";
 import { BELOW_FLOOR_TEXT, isAllowedBelowFloor } from "../catalog/floor.ts";
 import { encodeCatalogCommand } from "../replicas/catalog-applier.ts";
@@ -16,22 +15,13 @@ import type { CatalogCommand } from "../catalog/command-types.ts";
 import { withShardsOf } from "../catalog/commands.ts";
 import { databaseLike } from "../catalog/databases.ts";
 import { dryRun } from "../catalog/dry-run.ts";
-import { type HandoverRequest, ordersHandovers } from "../catalog/handovers.ts";
+import type { HandoverRequest } from "../catalog/handovers.ts";
 import { whyCannotBegin } from "../catalog/planner/tolerance.ts";
 import { isRangeCommand, refuseUnranged } from "../catalog/ranges.ts";
 import { type CatalogResult, noGroup, noNode } from "../catalog/refusal.ts";
 import { CATALOG_VERSION_TOPIC, type CatalogProgress } from "../catalog/restoring.ts";
 import { whyOverShardLimit, whyPlanOverShardLimit } from "../catalog/shard-limit.ts";
-import {
-  type Catalog,
-  clusterVersion,
-  DEFAULT_KEYSPACE,
-  isPlanned,
-  keyspaceNamed,
-} from "../catalog/state.ts";
-import { type RequiredVersion, whyNotYet } from "../catalog/upgrade.ts";
-import { AnnouncedKeyspaces, refuseToHideKeys } from "../compat/hidden-keys.ts";
-import { awaitedVersion, DATABASE, requirementOf, unknownTo } from "../compat/version-checks.ts";
+import { type Catalog, DEFAULT_KEYSPACE, isPlanned, keyspaceNamed } from "../catalog/state.ts";
 import type { NodeContext } from "../context.ts";
 import { requestHandover } from "../moving/prefixes/awaiting.ts";
 import { refuseDrop } from "../moving/prefixes/decisions.ts";
@@ -102,7 +92,6 @@ export interface AdministrationParts {
 }
 
 export class Administration {
-  readonly announced: AnnouncedKeyspaces;
   readonly upgrades: Upgrades;
   readonly #node: NodeContext;
   readonly #parts: AdministrationParts;
@@ -122,7 +111,6 @@ export class Administration {
       change: (command, done) => this.change(command, done),
       withCurrent: (fail, use) => this.#withCurrentCatalog(fail, use),
     });
-    this.announced = new AnnouncedKeyspaces(node, (done) => this.readCatalog(done));
     this.#questions = new PeerQuestions<Asked>(node.clock, node.epoch, ({ done }, why) =>
       done(UNANSWERED[why]),
     );
@@ -162,10 +150,7 @@ export class Administration {
       return;
     }
     if (request.type === "keyspace-create") {
-      const { name } = request.spec;
-      refuseToHideKeys(this.#node, name, (refusal) =>
-        refusal === null ? this.#handOver(request, name, done) : done(failed(...refusal)),
-      );
+      this.#handOver(request, request.spec.name, done);
       return;
     }
     if (request.type === "keyspace-drop" && request.force !== true) {
@@ -186,7 +171,6 @@ export class Administration {
       afterSplit({ ...this.#node, readCatalog: (read) => this.readCatalog(read) }, request, attempt, done);
       return;
     }
-    // Checked before proposing too: while no keyspace has ranges, some nodes may not know these commands.
     const needsRanges =
       isRangeCommand(request) ||
       (request.type === "keyspace-alter" &&
@@ -215,7 +199,7 @@ export class Administration {
    */
   #dryRun(command: CatalogCommand, done: (result: AdminResult) => void): void {
     this.#withCurrentCatalog(done, (catalog) => {
-      if (!isPlanned(catalog)) done(this.#notUpgraded({ version: SINCE.planner, what: "A dry run" }));
+      if (!isPlanned(catalog)) done(failed("upgrade-pending", BELOW_FLOOR_TEXT));
       else
         this.#ifItFits(command, done, () => done(this.#whyNotPropose(command) ?? dryRun(catalog, command)));
     });
@@ -231,7 +215,6 @@ export class Administration {
     const name = keyspaceOfDatabase(database);
     const opened = { ok: true, detail: `database ${database}` } as const;
     this.#withCurrentCatalog(done, (catalog) => {
-      if (clusterVersion(catalog) < SINCE.databases) return done(this.#notUpgraded(DATABASE));
       const home = keyspaceNamed(catalog, DEFAULT_KEYSPACE);
       if (!creates || keyspaceNamed(catalog, name) !== undefined) return done(opened);
       if (home === undefined) return done(failed("no-leader", "The cluster is still starting."));
@@ -273,16 +256,7 @@ export class Administration {
     });
   }
 
-  #notUpgraded(requirement: RequiredVersion): CatalogResult {
-    return failed(...whyNotYet(this.#node.table().catalog, requirement, this.#node.versionOf));
-  }
-
-  /**
-   * Waits until all live nodes know the keyspace, so that it is usable everywhere once its creation is
-   * acknowledged. Until all nodes are upgraded, this is also the only thing that keeps a node with a lagging
-   * catalog from acknowledging writes into the default keyspace: it has had time to learn that it must refuse
-   * these keys.
-   */
+  /** Waits until all live nodes know the keyspace, so that it is usable everywhere once its creation is acknowledged. */
   #untilKnown(name: string, exists: boolean, done: () => void): void {
     const { catalog } = this.#node.table();
     const others = catalog.nodes.filter(({ id }) => id !== this.#node.self && this.#node.transport.isUp(id));
@@ -298,14 +272,10 @@ export class Administration {
 
   #awaitKeyspace(name: string, exists: boolean, done: () => void): void {
     const deadline = this.#node.clock.now() + NOTICE_MS;
-    const isAnnounced = exists && !this.#closed && !ordersHandovers(this.#node.table().catalog);
-    const settle = isAnnounced ? this.announced.add(name) : null;
     const look = (): void => {
       const known = this.#node.table().catalog.keyspaces.some((keyspace) => keyspace.name === name);
-      if (known === exists || this.#closed || this.#node.clock.now() >= deadline) {
-        settle?.();
-        done();
-      } else this.#node.clock.setTimer(NOTICE_POLL_MS, look);
+      if (known === exists || this.#closed || this.#node.clock.now() >= deadline) done();
+      else this.#node.clock.setTimer(NOTICE_POLL_MS, look);
     };
     look();
   }
@@ -349,7 +319,7 @@ export class Administration {
 
   /** Sends an inquiry to a peer. `done(null)`: it did not answer. */
   inquire(to: NodeId, inquiry: Inquiry, done: (answer: unknown) => void): void {
-    if (this.#closed || this.#node.versionOf(to) < SINCE.inquiries) done(null);
+    if (this.#closed || !this.#node.isUp(to)) done(null);
     else
       this.#ask(to, { type: "inquiry", inquiry }, INQUIRY_MS, (result) =>
         done(result.ok ? JSON.parse(result.detail) : null),
@@ -381,13 +351,6 @@ export class Administration {
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
     if (this.#node.isBelowFloor() && !isAllowedBelowFloor(command))
       return done(failed("no-leader", BELOW_FLOOR_TEXT));
-    const { catalog } = this.#node.table();
-    // Checked by the asking node, because an older leader would log the command unchecked.
-    const requirement = requirementOf(catalog, command);
-    if (requirement !== undefined && clusterVersion(catalog) < requirement.version) {
-      done(this.#notUpgraded(requirement));
-      return;
-    }
     const remote = { type: "change", command } as const;
     if (command.type === "views-next") this.#decideInThisTerm(remote, done);
     else this.#route(SYSTEM_GROUP, remote, done);
@@ -516,7 +479,7 @@ export class Administration {
 
   /** Checks that depend on this node's options or connections, and so cannot be made when applying. */
   #whyNotPropose(command: CatalogCommand): CatalogResult | null {
-    const { table, versionOf, isUp } = this.#node;
+    const { table, isUp } = this.#node;
     const maxShards = settingAt(this.#node, "limits.maxShards");
     const { catalog } = table();
     // A hand-over gives up by itself, whereas a refused step would be repeated with its prefix closed.
@@ -540,9 +503,7 @@ export class Administration {
       if (problem !== null) return failed("contradiction", problem);
     }
     if (command.type !== "keyspace-create" || command.spec.name === DEFAULT_KEYSPACE) return null;
-    const awaited = awaitedVersion(catalog, command.spec);
-    if (awaited !== null) return this.#notUpgraded(awaited);
-    const problem = unknownTo(catalog, command.spec, versionOf) ?? overLimit();
+    const problem = overLimit();
     return problem === null ? null : failed("contradiction", problem);
   }
 
@@ -583,7 +544,6 @@ export class Administration {
 
   close(): void {
     this.#closed = true;
-    this.announced.close();
     this.#questions.close();
   }
 }

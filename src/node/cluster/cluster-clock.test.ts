@@ -104,13 +104,19 @@ test("a single node that was started with a wrong clock recovers when it is star
   expect(story.logged.join("\n")).toContain("the log time was ahead of the clock");
 });
 
-test("a cluster that is not upgraded leaves its log time ahead, and says so", () => {
-  const story = new Story({ nodes: 1, defaultShards: 1, peerVersion: 4 });
+test("a log time that is ahead is reported until it is set back", () => {
+  const story = storyOf(1);
   restart(story, "n1", DAY);
   story.do("n1", "set any write");
-  restart(story, "n1", 0);
+  const host = story.host("n1");
+  host.crash("process");
+  host.leapBy(0);
+  host.start();
+  const isReported = (): boolean =>
+    host.node !== null && problemsAt(story, "n1").some((text) => text.includes("so nothing expires there"));
+  story.until("the report", isReported);
   story.pass(2000);
-  expect(problemsAt(story, "n1")).toEqual([expect.stringContaining("so nothing expires there")]);
+  expect(problemsAt(story, "n1")).toEqual([]);
 });
 
 test("the time that a machine was suspended counts at once, and a step of its clock does not", () => {

@@ -13,7 +13,6 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Clock, Logger, TimerHandle } from "../../core/world.ts";
 import type { PeerRoundTrips } from "../network/peers/round-trips.ts";
 import { MAX_SKEW_MS, type PlausibleTime } from "../options.ts";
@@ -54,8 +53,7 @@ export interface ClockPeers {
   members(): readonly NodeId[];
   /** The members whose clocks count. */
   voters(): readonly NodeId[];
-  /** The node's peer protocol version; 0 if it is unreachable. */
-  versionOf(node: NodeId): number;
+  isUp(node: NodeId): boolean;
   send(to: NodeId, message: ClockMessage): void;
   /** Gets the round trips of the comparisons, and knows which ones are usual. */
   readonly roundTrips: Pick<PeerRoundTrips, "onAnswer" | "to">;
@@ -230,7 +228,7 @@ export class ClusterClock implements Clock {
     const now = this.now();
     this.#lookAtMachine();
     for (const [node, { at }] of this.#readings)
-      if (now - at > READING_LIFETIME_MS || peers.versionOf(node) === 0) this.#readings.delete(node);
+      if (now - at > READING_LIFETIME_MS || !peers.isUp(node)) this.#readings.delete(node);
     this.#decide(peers);
     const clocks = [this.#ownOffset, ...[...this.#readings.values()].map(({ machine }) => machine)];
     const isCalm = this.#isAgreed && clocks.every((offset) => this.#agree(offset, this.#offset));
@@ -253,7 +251,7 @@ export class ClusterClock implements Clock {
     if (peers === null) return;
     const now = this.now();
     if (message.type === "ask") {
-      if (peers.versionOf(from) === 0) this.#unanswered.set(from, message);
+      if (!peers.isUp(from)) this.#unanswered.set(from, message);
       const used = this.#isConfirmed ? this.wall() : null;
       peers.send(from, { type: "tell", sent: message.sent, machine: this.#machine.wall(), used });
       return;
@@ -276,7 +274,7 @@ export class ClusterClock implements Clock {
 
   #ask(node: NodeId): void {
     const peers = this.#peers;
-    if (peers !== null && node !== peers.self && peers.versionOf(node) >= SINCE.clusterClock)
+    if (peers !== null && node !== peers.self && peers.isUp(node))
       peers.send(node, { type: "ask", sent: this.now() });
   }
 
@@ -335,10 +333,7 @@ export class ClusterClock implements Clock {
 
   /** The median of the most voters that agree; null: they are no majority. */
   #majorityOffset(peers: ClockPeers, own: Millis): Millis | null {
-    // Older versions do not tell their clocks, and must not keep the others from following a step.
-    const voters = peers
-      .voters()
-      .filter((node) => peers.versionOf(node) === 0 || peers.versionOf(node) >= SINCE.clusterClock);
+    const voters = peers.voters();
     const clocks = voters
       .flatMap((node) => (node === peers.self ? own : (this.#readings.get(node)?.machine ?? [])))
       .sort((a, b) => a - b);

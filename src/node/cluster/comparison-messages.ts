@@ -35,7 +35,7 @@ export type Question =
   | { readonly type: "forgotten"; readonly group: GroupId; readonly index: LogIndex }
   /** Follows `forgotten` if that node had to go on from an old copy, which takes version 6. */
   | { readonly type: "loss-accepted" }
-  /** The sender has been repaired, and holds these groups again. Older nodes ignore it. */
+  /** The sender has been repaired, and holds these groups again. */
   | { readonly type: "repaired"; readonly groups: readonly GroupId[] };
 
 /** Only the fields relevant to the question are set. */

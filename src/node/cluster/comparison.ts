@@ -25,14 +25,11 @@
  *
  * Shards with per-key consensus. Each replica verifies its records' checksums; then keys that differ are
  * decided again.
- *
- * Older nodes drop these frames, and count as silent.
  */
 import type { RepairOrder, Verification } from "../../api/admin.ts";
 import { LEADER_CHANGED } from "../../core/reasons.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
-import { SINCE } from "../../core/versions.ts";
 import { DiskError } from "../../core/world.ts";
 import type { NodeContext } from "../context.ts";
 import { runBackgroundTask } from "../moving/ranges/background-task.ts";
@@ -135,10 +132,6 @@ export class Comparisons {
     this.#questions = new PeerQuestions<Asked>(node.clock, node.epoch, ({ answer }) => answer(null));
   }
 
-  canCompare(group: GroupId): boolean {
-    return group !== SYSTEM_GROUP || this.#node.table().clusterVersion >= SINCE.catalogComparison;
-  }
-
   onPeerDown(peer: NodeId): void {
     this.#questions.onPeerDown(peer);
     this.#snapshots.onPeerDown(peer);
@@ -159,7 +152,7 @@ export class Comparisons {
     if (this.#repairs > 0) return;
     for (const replica of replicas) {
       const decides = replica.kind === "ordered" ? replica.isReady : replica.members.holders[0] === self;
-      if (!decides || replica.failure !== null || !this.canCompare(replica.group)) {
+      if (!decides || replica.failure !== null) {
         this.#compared.delete(replica.group);
         continue;
       }

@@ -112,7 +112,7 @@ export class Controller {
     if (!this.#node.isBelowFloor()) this.#splitter.tick();
     for (const replica of this.#due(catalog)) {
       if (replica.membersBy === "acceptors") {
-        this.#reportNumber(catalog, replica.group, replica.commandNumber);
+        this.#reportNumber(replica.group, replica.commandNumber);
         continue;
       }
       if (replica.membersBy === "themselves") {
@@ -124,7 +124,7 @@ export class Controller {
         this.#leaderships.vacate(replica);
         continue;
       }
-      this.#reportNumber(catalog, replica.group, replica.applier.commandNumber ?? 0);
+      this.#reportNumber(replica.group, replica.applier.commandNumber ?? 0);
       if (this.#space.isFull) {
         this.#stepDown(replica);
         continue;
@@ -329,9 +329,9 @@ export class Controller {
     return shard === undefined ? null : { voters: shard.replicas, learners: [] };
   }
 
-  #reportNumber(catalog: Catalog, id: GroupId, commandNumber: number): void {
+  #reportNumber(id: GroupId, commandNumber: number): void {
     const group = this.#node.table().group(id);
-    const report = group === undefined ? null : dueReport(catalog, group, commandNumber);
+    const report = group === undefined ? null : dueReport(group, commandNumber);
     if (report !== null) this.#proposeOnce(report);
   }
 

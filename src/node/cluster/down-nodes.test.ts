@@ -1,7 +1,6 @@
 /** Where data goes while nodes are down (../catalog/planner/SPEC.md, P10 to P12). */
 import { expect, test } from "vitest";
 import type { KeyspaceDeclaration, KeyspaceInfo } from "../../api/keyspaces.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { Catalog } from "../catalog/state.ts";
 import { Growth } from "./growth.testkit.ts";
@@ -163,10 +162,4 @@ test("keys that survive a region stay out of a shard that was founded while one 
   scene.untilShards(2);
   expect(scene.places.every((nodes) => nodes.includes("3"))).toBe(true);
   scene.expectKept("k:");
-});
-
-test("until all nodes are upgraded, shards that could not serve are refused", () => {
-  const scene = new Scene({ shards: 1 }, { peerVersion: SINCE.downNodes - 1 });
-  scene.join();
-  expect(scene.alter("k", { shards: 2 })).toMatchObject({ code: "no-leader" });
 });

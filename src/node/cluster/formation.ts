@@ -74,8 +74,8 @@ type ProbeAnswer = {
   readonly instance: string;
   readonly formed: boolean;
   readonly addresses: NodeAddresses;
-  /** The names of its list; absent in answers of earlier versions. */
-  readonly initial?: readonly string[];
+  /** The names of its list. */
+  readonly initial: readonly string[];
 };
 
 type Membership = {
@@ -92,8 +92,7 @@ export interface KnownMembers {
   /** The version of that catalog; higher is newer. */
   readonly version: number;
   readonly members: readonly CatalogNode[];
-  /** Absent in answers of earlier versions. */
-  readonly report?: MemberReport;
+  readonly report: MemberReport;
   readonly hasUsers?: boolean;
   /** As `Formation.callers`. */
   readonly callers?: readonly Address[];
@@ -410,7 +409,7 @@ export class Formation {
     const silent = others.filter((member) => !answers.has(member));
     const names = namesOf(this.#options.initial).join(", ");
     const differing = [...answers.values()].find(
-      ({ initial = [] }) => initial.length > 0 && initial.join(", ") !== names,
+      ({ initial }) => initial.length > 0 && initial.join(", ") !== names,
     );
     if (formed.length > 0) {
       this.#tryEnter(
@@ -423,7 +422,7 @@ export class Formation {
       again();
     } else if (differing !== undefined) {
       this.#context.waitingFor(
-        `the same list of founders everywhere: ${differing.name} has ${differing.initial!.join(", ")}, and this node has ${names}`,
+        `the same list of founders everywhere: ${differing.name} has ${differing.initial.join(", ")}, and this node has ${names}`,
       );
       again();
     } else {
@@ -528,7 +527,10 @@ export class Formation {
       // A member's answer says more than the silence of another.
       if (answer !== null) this.#refusedBy = text(target);
       else if (this.#refusedBy === text(target)) this.#refusedBy = null;
-      if (answer !== null || this.#refusedBy === null)
+      // A release that is too old needs the operator, whatever the other members say.
+      const tooOld = [...this.#failures].find(([, failure]) => failure.includes(UPGRADE_STEP));
+      if (tooOld !== undefined) this.#context.waitingFor(`${tooOld[0]} to let this node join: ${tooOld[1]}`);
+      else if (answer !== null || this.#refusedBy === null)
         this.#context.waitingFor(
           `${text(target)} to let this node join: ${answer?.reason ?? withJoinAdvice(this.#failures.get(text(target)) ?? "no answer")}`,
         );

@@ -1,6 +1,4 @@
 /** What to do when the address that a node joins through does not answer as a member. */
-import { UPGRADE_STEP } from "../../io/transport/handshake.ts";
-
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [
     /not trusted here|does not trust/,
@@ -16,8 +14,5 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
 
 const CHECK_ADDRESS = "Check that a member runs there: `kvorum node list` shows the addresses under PEERS";
 
-/** The refusal of another version names its step itself. */
 export const withJoinAdvice = (failure: string): string =>
-  failure.includes(UPGRADE_STEP)
-    ? failure
-    : `${failure}. ${ADVICE.find(([pattern]) => pattern.test(failure))?.[1] ?? CHECK_ADDRESS}`;
+  `${failure}. ${ADVICE.find(([pattern]) => pattern.test(failure))?.[1] ?? CHECK_ADDRESS}`;

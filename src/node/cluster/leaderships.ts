@@ -13,7 +13,6 @@ import {
 } from "../../core/placement/leader-choice.ts";
 import { LeaderSeat, type SeatDecision, type SeatRules } from "../../core/placement/leader-seat.ts";
 import { zoneDistance } from "../../core/placement/zones.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
 import type { NodeContext } from "../context.ts";
 import type { Elections } from "../replicas/log/elections.ts";
@@ -186,7 +185,7 @@ export class Leaderships {
     const { self, clock } = this.#node;
     const table = this.#node.table();
     const keyspace = table.keyspaceOfGroup(group);
-    if (keyspace === undefined || table.clusterVersion < SINCE.saturation) return undefined;
+    if (keyspace === undefined) return undefined;
     const all = this.#leadsOf(keyspace).get(this.#replicasOf(group));
     const { replicas } = table.group(group)!;
     const regionOf = (id: NodeId): string | undefined =>

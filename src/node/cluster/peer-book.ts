@@ -98,7 +98,7 @@ export class PeerBook {
   }
 
   /** The member list to report to others, with the actual addresses of connected members. */
-  tell(): KnownMembers {
+  tell(): Omit<KnownMembers, "report"> {
     const { self, options, transport } = this.#node;
     const members = this.#known().map((member) => {
       const peer = member.id === self ? options.addresses.peer : transport.whereIs(member.id);

@@ -271,8 +271,4 @@ test("a dry run changes nothing, and older clusters refuse it and all that is ne
   expect(story.admin("n2", { type: "keyspace-create", spec: { name: "a" }, dryRun: true }).ok).toBe(true);
   story.pass(1000);
   expect(story.placement).toMatchObject({ keyspaces: [{ wanted: 3, copies: 3 }], shortfalls: [] });
-
-  const old = new Growth({ peerVersion: 4 });
-  for (const changes of [{ replicas: 1 }, { survives: "node" as const }, { dryRun: true }])
-    expect(old.alter("default", changes).ok).toBe(false);
 });

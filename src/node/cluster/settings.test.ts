@@ -4,7 +4,6 @@ import type { AdminResult } from "../../api/admin.ts";
 import type { SettingName, SettingValue } from "../../api/settings.ts";
 import type { WatchedChange } from "../../api/watch.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
-import { SINCE } from "../../core/versions.ts";
 import { Growth } from "./growth.testkit.ts";
 
 const set = (story: Growth, name: SettingName, value: SettingValue | null): AdminResult =>
@@ -117,11 +116,4 @@ test("a node without a replica reports the causes of changes", () => {
     "lpush",
     "expire",
   ]);
-});
-
-test("a cluster that is not upgraded refuses settings and marks, and follows the options", () => {
-  const story = new Growth({ peerVersion: SINCE.settings - 1, nodes: 4, placement: { replaceAfter: 1000 } });
-  expect([set(story, "placement.replaceAfter", 0).ok, mark(story, "n1", true).ok]).toEqual([false, false]);
-  story.host("n1").crash();
-  story.eventually("the repair", () => story.holders("default").includes("n4"));
 });

@@ -92,7 +92,7 @@ test.each([
   story.expectKept("");
 });
 
-test("a cluster that is not upgraded records no sizes", () => {
+test("a catalog whose release could not read them gets no sizes", () => {
   const story = new Growth({ peerVersion: SINCE.sizes - 1 });
   story.write("", VALUE_BYTES);
   story.pass(4000);

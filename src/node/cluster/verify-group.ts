@@ -18,7 +18,7 @@ export function verifyGroup(
   const { replicas, isUp } = context;
   const table = context.table();
   const shard = table.group(group);
-  if (group === SYSTEM_GROUP ? !comparisons.canCompare(group) : shard === undefined) {
+  if (group !== SYSTEM_GROUP && shard === undefined) {
     done({ ok: false, ...noGroup(group) });
     return;
   }

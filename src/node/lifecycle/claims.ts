@@ -6,7 +6,6 @@
  */
 import type { OtherCluster } from "../../api/status.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Address, PeerIdentity } from "../../core/world.ts";
 import { formatAddress } from "../../io/transport/address.ts";
 import type { LargerCluster } from "../catalog/state.ts";
@@ -55,8 +54,8 @@ export class Claims {
     this.#formation.askMembers([by], ({ members, report }) => {
       if (running !== this.#state.running) return;
       if (!members.some(({ id, name }) => id === node && name === identity.name)) return;
-      // Without a leader they could not admit this node. Earlier versions do not say.
-      if (report?.hasLeader !== false && this.#isUnused()) {
+      // Without a leader they could not admit this node.
+      if (report.hasLeader && this.#isUnused()) {
         const others = members.filter(({ id }) => id !== node).map(({ peer }) => peer);
         this.#giveWay(cluster, [by, ...others]);
         return;
@@ -81,19 +80,19 @@ export class Claims {
     if (isOver || this.#options.clusterId !== undefined) this.#yield(null);
   }
 
-  #mustYield(cluster: string, report: MemberReport | undefined): boolean {
+  #mustYield(cluster: string, report: MemberReport): boolean {
     const { nodes, predecessors = [], yieldsTo = null, isChosen = false } = this.#state.table.catalog;
     if (yieldsTo !== null || isChosen) return false;
     // A recovered cluster is meant to replace the larger one.
     if (predecessors.some((old) => old.cluster === cluster)) return false;
-    return report?.hasLeader === true && report.connected.length > nodes.length;
+    return report.hasLeader && report.connected.length > nodes.length;
   }
 
   /** After a failure, the next call or sweep tries again. */
   #yield(to: LargerCluster | null): void {
-    const { running, catalogCurrent, table } = this.#state;
+    const { running, catalogCurrent } = this.#state;
     const isChosen = this.#options.clusterId !== undefined;
-    if (catalogCurrent && table.clusterVersion >= SINCE.yielding)
+    if (catalogCurrent)
       running!.administration.change({ type: "cluster-yield", to, isChosen }, () => undefined);
   }
 

@@ -4,11 +4,13 @@
  * others at their old addresses.
  *
  * The recovery may have been a rehearsal on a copy. Unless the operator has ordered a fence, the call is
- * therefore only a notice, which earlier versions do not understand:
+ * therefore only a notice:
  *
  * - An old node that has reached a majority of its cluster since the first notice ignores it.
  * - Any other refuses clients until it does.
  * - If that lasts, and the new cluster runs at an address of the old one, the node fences itself.
+ *
+ * A node from before 1.3.0 takes no calls from this version, so the recovery warns of it.
  */
 import type { Millis } from "../../core/replication/machine.ts";
 import { type Address, isSameAddress } from "../../core/world.ts";

@@ -118,7 +118,7 @@ export class RollbackCheck {
     const { identity, marks } = this.#directory;
     const reports = new Map<NodeId, MemberReport>();
     const hear = ({ cluster, version, members, report }: KnownMembers): void => {
-      if (cluster !== identity.cluster || report === undefined || report.node === identity.node) return;
+      if (cluster !== identity.cluster || report.node === identity.node) return;
       reports.set(report.node, report);
       if (version > this.#known.version) this.#known = { version, members, voters: report.voters };
       // The marks may be those of an original that still runs.
@@ -142,7 +142,7 @@ export class RollbackCheck {
     if (isSameAddress(listed, this.#options.addresses.peer) && !this.#isConnected(reports))
       return this.#decide(reports);
     const hear = ({ cluster, report }: KnownMembers): void => {
-      if (this.#isOver || cluster !== identity.cluster || report?.node !== identity.node) return;
+      if (this.#isOver || cluster !== identity.cluster || report.node !== identity.node) return;
       // This process may have answered itself, but only a running node counts itself as connected.
       if (!this.#isConnected([report])) return;
       this.#isOver = true;

@@ -85,6 +85,7 @@ export function diagnose(
       notes: [],
     };
   const found = [
+    ...pendingUpgrades(statuses),
     ...unservedShards(view),
     ...cutOffShards(view),
     ...etcdProblems(view, statuses),
@@ -429,7 +430,18 @@ function missingNodes(view: ClusterView): Problem[] {
   });
 }
 
-function brokenLinks({ nodes }: ClusterView): Problem[] {
+/** Listed before the outages that it explains. */
+function pendingUpgrades(statuses: readonly NodeStatus[]): Problem[] {
+  return statuses.flatMap(({ name, obstacle }) =>
+    obstacle?.problem === "upgrade-pending"
+      ? critical("node-waiting", `${name} waits for ${obstacle.reason}`, "Until then it refuses clients.")
+      : [],
+  );
+}
+
+function brokenLinks(view: ClusterView): Problem[] {
+  // Such a node refuses older peers, and says so itself.
+  const nodes = view.nodes.filter(({ status }) => status?.obstacle?.problem !== "upgrade-pending");
   const answering = new Set(nodes.filter(({ status }) => status !== null).map(({ info }) => info.id));
   return nodes.flatMap(({ info, status }) => {
     const lost =
@@ -449,7 +461,7 @@ function brokenLinks({ nodes }: ClusterView): Problem[] {
 
 function* nodeProblems({ name, waiting, obstacle, loopLagMilliseconds: lag }: NodeStatus): Iterable<Problem> {
   const avoid = "Send clients to other nodes meanwhile.";
-  if (waiting !== null)
+  if (waiting !== null && obstacle?.problem !== "upgrade-pending")
     yield warning(
       "node-waiting",
       `${name} waits for ${waiting.reason} (${Math.round(waiting.milliseconds / 1000)} s)`,
@@ -499,7 +511,7 @@ export function* diagnoseClock({ name, clock }: NodeStatus): Iterable<Problem> {
     yield warning(
       "log-time-ahead",
       `The log time of shards at ${name} is up to ${seconds(ahead)} ahead of the clock, so nothing expires there`,
-      "It is set back within seconds once a majority of the clocks agree and all nodes are upgraded.",
+      "It is set back within seconds once a majority of the clocks agree.",
     );
 }
 

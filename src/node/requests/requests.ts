@@ -358,7 +358,7 @@ export class Requests extends Submitter {
       const decider = options.decider ?? deciderOf(table, calls, groups);
       const shards = this.#shardsFor(options);
       const refused =
-        this.#state.running!.refuseUnsupported(transaction, groups.length) ??
+        this.#state.running!.refuseUnsupported(transaction) ??
         refuseAsSecondCluster(table.catalog, transaction);
       if (refused !== null) this.answer(refused, done);
       else

@@ -536,7 +536,7 @@ export class Router {
       ack: request.ack,
       timeout: this.#deadlineOf(request) - this.#node.clock.now(),
       operation: request.operation,
-      traceparent: trace !== null && this.#node.table().takesTraces ? trace.traceparent : undefined,
+      traceparent: trace?.traceparent,
     });
     if (outgoing.builder.length > MAX_GATHERED_BYTES) this.#flushTo(peer, outgoing);
     else this.#parts.loop.schedule();

@@ -51,7 +51,7 @@ export interface State {
     readonly lifetimes: RecentLifetimes;
     readonly quarantine: Quarantine;
     readonly coordinator: Coordinator;
-    refuseUnsupported(operation: Operation, shards: number): Failure | null;
+    refuseUnsupported(operation: Operation): Failure | null;
   } | null;
 }
 
@@ -134,7 +134,7 @@ export class Submitter {
   ): void {
     const counts = !isStep && (operation.kind === "command" || operation.step === undefined);
     const refusal =
-      this.#state.running!.refuseUnsupported(operation, 1) ??
+      this.#state.running!.refuseUnsupported(operation) ??
       (write && counts ? refuseAsSecondCluster(this.#state.table.catalog, operation) : null);
     if (refusal !== null) {
       this.answer(refusal, done);

@@ -10,7 +10,6 @@ import type { HandoverStatus } from "../../api/status.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { Failure } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
 import type { Gone } from "../../core/gone.ts";
 import { floorOf } from "../catalog/floor.ts";
@@ -363,19 +362,15 @@ export class Running {
   }
 
   #joinClocks(): void {
-    const { self, versionOf, send, roundTrips } = this.context;
+    const { self, isUp, send, roundTrips } = this.context;
     const hasUnordered = (): boolean => {
       const table = this.context.table();
-      return (
-        table.clusterVersion >= SINCE.advance &&
-        table.catalog.keyspaces.some(({ groups }) => table.isUnordered(groups[0]!))
-      );
+      return table.catalog.keyspaces.some(({ groups }) => table.isUnordered(groups[0]!));
     };
     this.#host.clusterClock.join({
-      stepsWith: () =>
-        hasUnordered() ? this.#nodes().filter((node) => node !== self && versionOf(node) > 0) : [],
+      stepsWith: () => (hasUnordered() ? this.#nodes().filter((node) => node !== self && isUp(node)) : []),
       beforeStep: (since, length, done) => {
-        if (this.#stopped || this.context.table().clusterVersion < SINCE.advance) return done();
+        if (this.#stopped || this.context.isBelowFloor()) return done();
         const shards = [...this.replicas.all()].flatMap((replica) => shardStateOf(replica) ?? []);
         const parts = hasUnordered() ? [...shards, this.lifetimes] : shards;
         askEach(parts, (part, ended) => part.advance(since, length, () => ended(null)), done);
@@ -383,7 +378,7 @@ export class Running {
       self,
       members: () => this.#nodes(),
       voters: () => this.#systemVoters(),
-      versionOf,
+      isUp,
       roundTrips,
       send: (to, message) => void send(to, encodeJsonFrame("clock", message)),
       logTime: () => this.#latestLogTime(),
@@ -538,13 +533,12 @@ export class Running {
     if (this.#compaction.onFlushed(group, appliedIndex)) this.#loop.schedule();
   }
 
-  /** Refuses an operation on so many shards unless all members understand it and its keyspaces are known. */
-  refuseUnsupported(operation: Operation, shards: number): Failure | null {
+  /** Refuses an operation unless all members understand it. */
+  refuseUnsupported(operation: Operation): Failure | null {
     const { catalog, clusterVersion } = this.context.table();
     const requirement =
-      clusterVersion >= this.#ownVersion ? null : requiredVersionOf(operation, shards, clusterVersion);
-    if (requirement === null) return this.administration.announced.refuse(operation);
-    return refuseUnsupported(catalog, requirement, this.context.versionOf);
+      clusterVersion >= this.#ownVersion ? null : requiredVersionOf(operation, clusterVersion);
+    return requirement === null ? null : refuseUnsupported(catalog, requirement, this.context.versionOf);
   }
 
   verify(group: GroupId, repair: RepairOrder | null, done: (result: AdminResult) => void): void {
@@ -603,7 +597,7 @@ export class Running {
   #measureRoundTrips(): void {
     const { roundTrips, transport } = this.context;
     const nodes = this.#nodes();
-    const reachable = nodes.filter((node) => transport.versionOf(node) >= SINCE.clusterClock);
+    const reachable = nodes.filter((node) => transport.isUp(node));
     // The comparison of clocks measures the round trips to the voters.
     roundTrips.tick(nodes, reachable, this.#systemVoters());
     // The members of groups change too.
@@ -650,8 +644,7 @@ export class Running {
       (most, keyspace) => (table().merges(keyspace.groups[0]!) ? most : Math.max(most, keyspace.replicas)),
       1,
     );
-    if (loads.reportSaturation(options.busyShare(), replicas) && table().clusterVersion >= SINCE.saturation)
-      tell(SATURATED_FRAME);
+    if (loads.reportSaturation(options.busyShare(), replicas)) tell(SATURATED_FRAME);
   }
 
   #maintainShards(): void {

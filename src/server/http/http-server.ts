@@ -130,7 +130,7 @@ export function buildApp(
   app.addHook("onReady", async () => shareTickets(tickets, node));
   const sessions = new ConsoleSessions(tickets, console.mode);
   if (console.mode !== "off") serveConsoleFiles(app);
-  const authentication = authenticate(app, security, sessions, options.openMetrics ?? false);
+  const authentication = authenticate(app, security, sessions, options.openMetrics ?? false, node);
   if (console.mode !== "off") serveSessions(app, { node, security, authentication, sessions }, console);
   serveHealth(app, node, options.fatalError ?? (() => null));
   serveHistory(app, node);

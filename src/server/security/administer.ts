@@ -39,7 +39,8 @@ export async function administer(
   input: AdminInput,
 ): Promise<AdminResult> {
   if (access === null) return { ok: false, code: "unauthenticated", message: "Nobody is logged in." };
-  if (access === UNDECIDED_ACCESS) return { ok: false, code: "no-leader", message: whyUndecided(node) };
+  if (access === UNDECIDED_ACCESS)
+    return { ok: false, code: node.upgradePending?.code ?? "no-leader", message: whyUndecided(node) };
   if (!access.allows(needOf(input))) {
     if (access.user !== null) security.audit.refused(access.user, address, endpoint, input.type);
     return { ok: false, code: "forbidden", message: `This needs the role admin: ${input.type}.` };

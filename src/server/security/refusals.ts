@@ -25,7 +25,8 @@ export const NO_KEY = new Failure(
   "forbidden",
 );
 
-export const starting = (node: KvorumNode): Failure => failureReply("no-leader", whyUndecided(node));
+export const starting = (node: KvorumNode): Failure =>
+  node.upgradePending ?? failureReply("no-leader", whyUndecided(node));
 
 /**
  * Authorizes an operation of the typed client. A keyless one is checked against the keyspace of `group`, and

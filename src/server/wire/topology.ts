@@ -18,7 +18,7 @@ export function topologyOf(node: KvorumNode, access: Access, isCurrent = false):
     catalog: catalogStateOf(catalogVersion, isCurrent),
     clusterVersion: node.clusterVersion,
     fasterNodes: node.fasterNodes,
-    ...(node.takesTraces === true && { takesTraces: true }),
+    takesTraces: true,
     nodes: nodes.map(({ id, name, resp, ...rest }) => ({ id, name, resp, ...siteOf(rest) })),
     keyspaces: node
       .keyspaces()

@@ -51,9 +51,9 @@ function inParent({ hasApplication = false, aliases = ["kvorum"] }) {
   return (release: string, ...args: string[]): string => helm("template", release, parent, ...args);
 }
 
-test("the manifest keeps the fields of 0.3.0 that a StatefulSet cannot change", () => {
+test("the manifest keeps the fields of 1.4.0 that a StatefulSet cannot change", () => {
   const released = find(
-    readFileSync(join(ROOT, "test/release/kubernetes/kvorum-0.3.0.yaml"), "utf8"),
+    readFileSync(join(ROOT, "test/release/kubernetes/kvorum-1.4.0.yaml"), "utf8"),
     "StatefulSet",
   );
   const { spec } = find(recipe("kubernetes/kvorum.yaml"), "StatefulSet");

@@ -94,12 +94,12 @@ for (const name of ["first", "second"])
   });
 await plane.run("kubectl create secret generic kvorum --from-file kvorum-certs/pods");
 void kubelet.run();
-await apply("test/release/kubernetes/kvorum-0.3.0.yaml", flags.from);
+await apply("test/release/kubernetes/kvorum-1.4.0.yaml", flags.from);
 await untilRolledOut(3);
 for (const name of KEYSPACES) await kvorum(`keyspace create ${name} --replication ${name} --shards 3`);
 void writer.run(KEYSPACES);
 
-await step("the manifest applied over that of 0.3.0", async () => {
+await step("the manifest applied over that of 1.4.0", async () => {
   await apply("deploy/kubernetes/kvorum.yaml", ".");
   await untilRolledOut(3);
   if (flags.from === ".") return;

@@ -17,7 +17,7 @@ export interface Need {
 export interface MeasuredDisk {
   /** Includes the log that the node would trim. */
   readonly spare: number;
-  /** The bytes of the replicas that were asked for. Older nodes do not tell. */
+  /** The bytes of the replicas that were asked for. */
   readonly stored: Readonly<Record<GroupId, number>>;
 }
 

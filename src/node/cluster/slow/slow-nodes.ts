@@ -2,7 +2,6 @@
 import type { SlowDisk, SlowNode } from "../../../api/status.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { NodeContext } from "../../context.ts";
 import { encodeJsonFrame } from "../../network/peers/frames.ts";
 import type { OpenStorage } from "../../replicas/storage/open-storage.ts";
@@ -103,7 +102,7 @@ export class SlowNodes {
       busy: options.busyShare(),
       before,
       totals: this.#totals,
-      compares: table().clusterVersion >= SINCE.slowNodes && !this.#host.isHealing(),
+      compares: !this.#host.isHealing(),
       isBackedUp: this.#host.isBackedUp(),
       isReturning: () =>
         table().catalog.groups.some(({ view }) => view?.learners.includes(self)) &&
@@ -130,7 +129,6 @@ export class SlowNodes {
 
   #tell(toAll: boolean): void {
     const { self, table, isUp, send } = this.#node;
-    if (table().clusterVersion < SINCE.diskReports) return;
     const frame = encodeJsonFrame("disk", this.#detector.report);
     for (const { id } of table().catalog.nodes)
       if (id !== self && isUp(id) && (toAll || this.of(id).state !== "quick")) send(id, frame);

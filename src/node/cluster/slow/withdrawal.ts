@@ -8,7 +8,6 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { majorityOf } from "../../../core/replication/in-sync.ts";
 import { isUnderWay } from "../../../core/replication/migration.ts";
 import { quorumsOf } from "../../../core/replication/quorum-sets.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { servingHolders } from "../../catalog/quorums.ts";
 import type { CatalogGroup } from "../../catalog/state.ts";
 import type { NodeContext } from "../../context.ts";
@@ -82,7 +81,7 @@ export class Withdrawal {
     this.#yielding = yielding;
     const faster = Object.fromEntries(yielding.map((node) => [node, this.#slow.of(node).faster]));
     const isNews = JSON.stringify(faster) !== JSON.stringify(this.fasterNodes ?? {});
-    if (isNews && table().clusterVersion >= SINCE.slowNodes) this.fasterNodes = faster;
+    if (isNews) this.fasterNodes = faster;
     if (yielding.includes(self) || before.includes(self)) this.#reconcileReplicas();
     const returned = before.filter((node) => !yielding.includes(node));
     for (const node of returned)

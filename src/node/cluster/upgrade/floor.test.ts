@@ -46,7 +46,7 @@ class OldStory extends Story {
   expectServed(): void {
     this.ready();
     expect(this.statusOf("n1").upgrade).toMatchObject({ state: "none", clusterVersion: PEER_VERSION });
-    for (const name of PROTOCOLS) expect(this.do("n1", `get ${name}:k`), name).toBe("v");
+    expect(PROTOCOLS.map((name) => this.do("n1", `get ${name}:k`))).toEqual(PROTOCOLS.map(() => "v"));
   }
 }
 
@@ -73,7 +73,7 @@ test("while a member is down, clients are refused with its name, and nothing is 
   const node = story.host("n1").node!;
 
   for (const command of ["get raft:k", "set gossip:k w", "get paxos:k", "mset a 1 raft:b 2", "eval return 0"])
-    expect(story.do("n1", command), command).toMatch(N3_IS_DOWN);
+    expect(story.do("n1", command)).toMatch(N3_IS_DOWN);
   let published: unknown;
   node.channels.publish(Uint8Array.of(1), Uint8Array.of(2), (outcome) => (published = plain(outcome)));
   expect(published).toMatch(N3_IS_DOWN);
@@ -130,6 +130,7 @@ test("a member that is gone is replaced by an empty node of its name", () => {
   story.upgrade(["n1", "n2"]);
   story.host("n3").wipe();
   story.pass(15_000);
+  expect(story.do("n1", "get raft:k")).toMatch(N3_IS_DOWN);
   story.startNew("n3");
   story.expectServed();
 });

@@ -178,9 +178,8 @@ test.each([
   ["answer uniform", 2],
   ["ack all", 1],
   ["chain", 1],
-])("%s, created by the last release, needs %i of three replicas after the upgrade", (kind, minimum) => {
+])("%s, created by 0.2.0, needs %i of three replicas after the upgrade", (kind, minimum) => {
   const story = new ViewStory(KINDS[kind]!, 3, { peerVersion: 4 });
-  expect(story.alter({ minInSync: 2 })).toMatchObject({ ok: false });
   for (const host of story.cluster.hosts) {
     host.crash("process");
     host.peerVersion = 5;

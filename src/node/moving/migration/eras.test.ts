@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
 import { applyCatalogCommand } from "../../catalog/commands.ts";
-import { rehashed } from "../../compat/placement/placement.ts";
+import { rehashed } from "../../catalog/old-data/placement.ts";
 import { MigrationStory } from "./migration.testkit.ts";
 
 const SOURCES = [

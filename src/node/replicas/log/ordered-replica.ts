@@ -19,7 +19,6 @@ import type { ReplicaDescription } from "../../../core/replication/replica-descr
 import { changesCommand } from "../../../data/shard/changes.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import { epochOf } from "../../../protocols/log-shipping/terms.ts";
-import { damageVoter, isAboutDamage } from "../../compat/damage-votes.ts";
 import type { ReplicaHost } from "../host.ts";
 import type { Place } from "../hosted.ts";
 import type { Applier } from "../hosting/applier.ts";
@@ -88,7 +87,6 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   readonly #reads: Reads;
   readonly #readers: Readers;
   readonly #snapshots: SnapshotTransfers;
-  readonly #voteOnDamage = damageVoter(this, () => this.mark(() => undefined));
   #turn = 0;
   readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
   readonly #leadershipQuestions = new Map<RequestId, LeadershipAnswer>();
@@ -232,7 +230,6 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
-    if (isAboutDamage(bytes)) return this.#voteOnDamage(from, bytes);
     const message = this.#io.read(from, bytes);
     if (message === null) return;
     if (this.protocol.asksToRead(message)) {

@@ -12,6 +12,7 @@ import type { Socket } from "node:net";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { ChannelRole, Role } from "../../../api/users.ts";
 import { invariant } from "../../../core/assert.ts";
+import type { KvorumNode } from "../../../node/api.ts";
 import type { Access, Need } from "../../security/access.ts";
 import { type UserQuota, TOO_MANY_CONNECTIONS } from "../../security/quotas.ts";
 import { LOADING, type LoginOutcome, type Principal, type Security } from "../../security/security.ts";
@@ -141,6 +142,7 @@ export function authenticate(
   security: Security,
   sessions: ConsoleSessions,
   openMetrics: boolean,
+  node: Pick<KvorumNode, "upgradePending"> = {},
 ): Authentication {
   const callers = new WeakMap<FastifyRequest, Caller>();
   const underWay = new Set<FastifyRequest>();
@@ -175,8 +177,12 @@ export function authenticate(
     if (access === null && outcome !== null && security.isLoading) return refuseLogin(reply, LOADING);
     if (access === null)
       return refuse(reply, "unauthenticated", security.isOpen ? ONLY_LOCAL : "Not logged in.");
-    if (access === UNDECIDED_ACCESS && !(need.type === "login" && reads(request)))
-      return refuseLogin(reply, LOADING);
+    if (access === UNDECIDED_ACCESS && !(need.type === "login" && reads(request))) {
+      const pending = node.upgradePending?.message.replace(/^\S+ /, "");
+      return pending === undefined
+        ? refuseLogin(reply, LOADING)
+        : sendError(reply, errorAnswer("upgrade-pending", pending));
+    }
     if (!access.allows(need)) {
       audit(request, access, address);
       return refuse(reply, "forbidden", `The user ${access.user ?? ""} lacks the role for this.`);

@@ -7,9 +7,9 @@ import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { chooseVoters } from "../../../core/placement/voters.ts";
 import { chooseReplicas } from "../../../core/placement/zones.ts";
 import { plural } from "../../../core/text/plural.ts";
-import { type ByHash, isByHash, preferences } from "../../catalog/planner/hashing.ts";
-import type { Holders } from "../../catalog/planner/planner.ts";
-import type { Outcome } from "../../catalog/refusal.ts";
+import { type ByHash, isByHash, preferences } from "../planner/hashing.ts";
+import type { Holders } from "../planner/planner.ts";
+import type { Outcome } from "../refusal.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -18,7 +18,7 @@ import {
   sameNodes,
   storingNodes,
   withoutProxies,
-} from "../../catalog/state.ts";
+} from "../state.ts";
 import { rebalance } from "./rebalance.ts";
 import { type Load, placeShard, substitute } from "./spread.ts";
 

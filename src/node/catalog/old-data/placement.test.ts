@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { PLACEMENTS, type Placement } from "../../../api/keyspaces.ts";
 import { nodeId } from "../../../core/ids.ts";
-import { addresses, founder, founded } from "../../catalog/catalog.testkit.ts";
-import type { CatalogCommand } from "../../catalog/command-types.ts";
-import { applyCatalogCommand } from "../../catalog/commands.ts";
-import type { Catalog } from "../../catalog/state.ts";
+import { addresses, founder, founded } from "../catalog.testkit.ts";
+import type { CatalogCommand } from "../command-types.ts";
+import { applyCatalogCommand } from "../commands.ts";
+import type { Catalog } from "../state.ts";
 
 const apply = (catalog: Catalog, command: CatalogCommand): Catalog => {
   const { result, catalog: next } = applyCatalogCommand(catalog, command);
