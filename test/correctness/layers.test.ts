@@ -3,6 +3,7 @@
  * tests.
  */
 import { readFileSync } from "node:fs";
+import { posix } from "node:path";
 import { expect, test } from "vitest";
 import { directImportsOf, filesIn, ROOT } from "../runner/imports.ts";
 
@@ -23,24 +24,11 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * The parts of large folders, from the lowest up. A part may import only from lower rows. A file belongs to the part
- * that names it most closely.
+ * The subfolders of some layers, from the lowest up. Those of one row know nothing of each other, which the rule
+ * against circles does not demand: a web page, say, must not load the server of objects.
  */
 const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  "src/cli": [
-    ["shared/failure.ts", "shared/help.ts"],
-    ["shared/input"],
-    ["shared/text"],
-    ["shared/context.ts", "shared/resp"],
-    ["shared/progress", "shared/remote"],
-    ["shared/options"],
-    ["shared/launch"],
-    ["admin", "run"],
-    ["tools"],
-    ["program.ts"],
-    ["start.ts"],
-    ["main.ts"],
-  ],
+  "src/cli": [["shared"], ["admin", "run"], ["tools"]],
   "src/data": [["engine", "lua"], ["types"], ["commands"], ["merging", "scripts"], ["shard"]],
   "src/objects": [
     ["state"],
@@ -49,51 +37,52 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["replicated", "served", "page"],
     ["gateway", "react"],
   ],
-  "src/objects/served": [
-    ["base", "options.ts", "unique-id.ts"],
-    ["network", "tables", "timers"],
-    ["caller", "capacity"],
-    ["messaging"],
-    ["schedule"],
-    ["computed", "storage", "context.ts"],
-    ["owner"],
-    ["crashes", "following", "sockets", "streams"],
-    ["background", "triggers", "views"],
-    ["host", "access.ts"],
-    ["server.ts"],
-    ["keyspace.ts"],
-    ["declare.ts"],
-  ],
-  "src/objects/state": [
-    ["error-names.ts"],
-    ["errors.ts", "slices.ts"],
-    ["values"],
-    ["parts", "step-result.ts"],
-    ["calls", "steps.ts"],
-    ["proxies", "determinism"],
-    ["patches"],
-    ["originals"],
-    ["graph.ts"],
-    ["missing-arguments.ts"],
-    ["construct.ts", "loading.ts", "stale-reads.ts"],
-    ["migration.ts", "view-run.ts"],
-  ],
 };
 
-const SOURCES = filesIn("src").filter((file) => file.endsWith(".ts") && !/\.test(kit)?\.ts$/.test(file));
+const sourcesIn = (folder: string): string[] =>
+  filesIn(folder).filter((file) => /\.tsx?$/.test(file) && !/\.test(kit)?\.tsx?$/.test(file));
+
+const SOURCES = sourcesIn("src");
 const isIn = (file: string, path: string): boolean => `${file}/`.startsWith(`${path}/`);
 
-/** A layer's `compat` has no row of its own. What it imports counts for the parts that use it. */
-function importsThroughCompat(file: string, folder: string, seen = new Set<string>()): string[] {
-  return directImportsOf(file).flatMap((other) => {
-    if (!isIn(other, `${folder}/compat`)) return [other];
-    return seen.has(other) ? [] : importsThroughCompat(other, folder, seen.add(other));
-  });
+/** The two sibling folders that an import crosses between. Null if either file lies in their parent itself. */
+function siblingsOf(file: string, other: string): readonly [from: string, to: string] | null {
+  const [from, to] = [file.split("/").slice(0, -1), other.split("/").slice(0, -1)];
+  const depth = from.findIndex((name, i) => name !== to[i]);
+  if (depth === -1 || depth === to.length) return null;
+  return [from.slice(0, depth + 1).join("/"), to.slice(0, depth + 1).join("/")];
 }
 
-test("each layer has one folder for compatibility with earlier releases", () => {
-  const nested = SOURCES.filter((file) => file.split("/").lastIndexOf("compat") > 2);
-  expect(nested.filter((file) => !isIn(file, "src/objects"))).toEqual([]);
+/** For each folder, the siblings that it imports, each with the imports that do so. */
+function importsAmongSiblings(files: readonly string[]): Map<string, Map<string, string[]>> {
+  const folders = new Map<string, Map<string, string[]>>();
+  for (const file of files) {
+    for (const other of directImportsOf(file)) {
+      const siblings = siblingsOf(file, other);
+      if (siblings === null) continue;
+      const [from, to] = siblings;
+      const imported = folders.get(from) ?? new Map<string, string[]>();
+      folders.set(from, imported.set(to, [...(imported.get(to) ?? []), `${file} imports ${other}`]));
+    }
+  }
+  return folders;
+}
+
+/** At least one circle of each tangle. */
+function circlesOf(starts: Iterable<string>, next: (name: string) => readonly string[]): string[][] {
+  const visited = new Set<string>();
+  const circlesFrom = (name: string, path: readonly string[]): string[][] => {
+    if (path.includes(name)) return [path.slice(path.indexOf(name))];
+    if (visited.has(name)) return [];
+    visited.add(name);
+    return next(name).flatMap((other) => circlesFrom(other, [...path, name]));
+  };
+  return [...starts].flatMap((name) => circlesFrom(name, []));
+}
+
+test("no folder is called compat: what reads old data lies in old-data, inside the folder that uses it", () => {
+  const files = ["src", "console/src", "test"].flatMap(filesIn);
+  expect(files.filter((file) => file.includes("/compat/"))).toEqual([]);
 });
 
 test("a layer imports only the layers that it names", () => {
@@ -108,22 +97,37 @@ test("a layer imports only the layers that it names", () => {
   expect(violations).toEqual([]);
 });
 
-test.each(Object.entries(PARTS))("the parts of %s import only lower parts", (folder, rows) => {
-  const closestFirst = rows.flat().sort((a, b) => b.length - a.length);
-  const parts = new Map(
-    filesIn(folder).map((file) => [file, closestFirst.find((part) => isIn(file, `${folder}/${part}`))]),
+test.each(Object.entries(PARTS))("the parts of %s import only lower parts", (layer, rows) => {
+  const rowOf = (folder: string) =>
+    rows.findIndex((row) => row.some((part) => folder === `${layer}/${part}`));
+  const parts = [...importsAmongSiblings(sourcesIn(layer))].filter(([from]) => posix.dirname(from) === layer);
+  const violations = parts.flatMap(([from, imported]) =>
+    [...imported].flatMap(([to, imports]) => {
+      const unknown = [from, to].find((folder) => rowOf(folder) === -1);
+      if (unknown !== undefined) return [`${unknown} is in no row`];
+      return rowOf(to) < rowOf(from) ? [] : imports;
+    }),
   );
-  const partOf = (file: string) => parts.get(file);
-  const rowOf = (file: string) => rows.findIndex((row) => row.some((part) => part === partOf(file)));
-  const files = SOURCES.filter((file) => isIn(file, folder) && !isIn(file, `${folder}/compat`));
-  const violations = files.flatMap((file) => {
-    if (rowOf(file) === -1) return [`${file} is in no part`];
-    return importsThroughCompat(file, folder)
-      .filter((other) => isIn(other, folder) && partOf(other) !== partOf(file) && rowOf(other) >= rowOf(file))
-      .map((other) => `${file} imports ${other}`);
-  });
-  expect(violations).toEqual([]);
+  expect([...new Set(violations)]).toEqual([]);
 });
+
+test.each(["src", "console/src"])(
+  "no sibling folders in %s import each other in a circle, types included",
+  (root) => {
+    const folders = importsAmongSiblings(sourcesIn(root));
+    const circles = circlesOf(folders.keys(), (folder) => [...(folders.get(folder)?.keys() ?? [])]);
+    const described = circles.map((circle) =>
+      circle.map((from, i) => {
+        const to = circle[(i + 1) % circle.length]!;
+        const imports = folders.get(from)!.get(to)!;
+        return { from, to, count: imports.length, firstImports: imports.slice(0, 5) };
+      }),
+    );
+    expect(described, "Move what both sides need down, starting at the step with the fewest imports").toEqual(
+      [],
+    );
+  },
+);
 
 test("no two files export a class of the same name", () => {
   const homes = new Map<string, string[]>();
@@ -135,13 +139,5 @@ test("no two files export a class of the same name", () => {
 });
 
 test("no files import each other in a circle, types included", () => {
-  const visited = new Set<string>();
-  const circlesFrom = (file: string, path: readonly string[]): string[][] => {
-    if (path.includes(file)) return [path.slice(path.indexOf(file))];
-    if (visited.has(file)) return [];
-    visited.add(file);
-    return directImportsOf(file).flatMap((other) => circlesFrom(other, [...path, file]));
-  };
-  const circles = SOURCES.flatMap((file) => circlesFrom(file, []));
-  expect(circles).toEqual([]);
+  expect(circlesOf(SOURCES, directImportsOf)).toEqual([]);
 });
