@@ -5,7 +5,7 @@ import { NO_REPORT, type Report } from "../../../api/objects/entry.ts";
 const MAX_CALLS = 200_000;
 
 /** The last 32 bits of a state's digest. Runs for every call, and `parseInt` is slow. */
-export function shortDigest(hex: string): number {
+function shortDigest(hex: string): number {
   let value = 0;
   for (let at = 8; at < 16; at++) {
     const code = hex.charCodeAt(at);

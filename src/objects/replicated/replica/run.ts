@@ -64,7 +64,7 @@ export type Detail = "all" | "patches" | "digests";
 const BRIEF_LENGTH = 40;
 
 /** Drops a long result, but never the fact that a call has failed. */
-export function briefly(outcome: Outcome | null): Outcome | null {
+function briefly(outcome: Outcome | null): Outcome | null {
   if (outcome === null) return null;
   if (typeof outcome === "string") return outcome.length <= BRIEF_LENGTH ? outcome : null;
   const { name, message, code, refused } = outcome;

@@ -310,7 +310,7 @@ export function snapshotIn(name: string, fields: Fields): Snapshot | null {
 export const extrasOf = (fields: Fields): Extras | null =>
   JSON.parse(joined(fields, EXTRAS) || "null") as Extras | null;
 
-export const commandOf = (key: Uint8Array, { name, rest }: Call<unknown>): ClientCommand => ({
+const commandOf = (key: Uint8Array, { name, rest }: Call<unknown>): ClientCommand => ({
   name,
   args: [key, ...rest],
 });
