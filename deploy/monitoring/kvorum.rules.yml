@@ -357,9 +357,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A shard's time at {{ $labels.instance }} is {{ $value | humanizeDuration }} ahead, and stands still.
-          description: >-
-            Nothing expires there. It is set back once a majority of the clocks agree and all nodes are
-            upgraded: see `kvorum doctor`.
+          description: Nothing expires there. It is set back once a majority of the clocks agree. See `kvorum doctor`.
 
       - alert: KvorumFileDescriptorsLow
         expr: kvorum_process_open_fds / kvorum_process_max_fds > 0.8

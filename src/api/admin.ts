@@ -155,7 +155,7 @@ export type AdminResult =
       readonly verification?: Verification;
       /** Only with `dryRun`. */
       readonly plan?: Plan;
-      /** For `keyspace-alter`, once all nodes are upgraded: a status shows the change from this version on. */
+      /** For `keyspace-alter`: a status shows the change from this version on. */
       readonly catalogVersion?: number;
     }
   | { readonly ok: false; readonly code: string; readonly message: string };

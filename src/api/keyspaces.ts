@@ -135,7 +135,7 @@ export interface ShardInfo {
   readonly retired?: true;
   /** In a `gossip` or `quorum` keyspace: every complete copy is on a lost node, or gone. */
   readonly orphaned?: true;
-  /** Only in `primary`, `chain` and `active` keyspaces, once all nodes are upgraded. */
+  /** Only in `primary`, `chain` and `active` keyspaces. */
   readonly inSync?: InSyncInfo;
 }
 

@@ -199,7 +199,6 @@ export interface NodeStatus {
   readonly recentRestarts?: number;
   /** Of the process's container or control group. Absent without a limit, and before 1.4.0. */
   readonly memoryLimitBytes?: number;
-  /** */
   readonly clock?: {
     /** How far the machine's clock is ahead of the cluster's time; negative: behind. */
     readonly skewMilliseconds: number;

@@ -51,7 +51,7 @@ export function fakeStatus(changes: Partial<NodeStatus> = {}): NodeStatus {
     detail: null,
   };
   return {
-    version: "0.1.0",
+    version: "2.0.0",
     cluster: "00112233445566778899aabbccddeeff",
     id: nodeId(1),
     name: "n1",

@@ -333,7 +333,7 @@ export class FakeNode implements KvorumNode {
 
   status(): NodeStatus {
     return {
-      version: "0.1.0-test",
+      version: "2.0.0-test",
       cluster: "00112233445566778899aabbccddeeff",
       id: this.self,
       name: `n${this.self}`,

@@ -34,7 +34,7 @@ describe("handshakes", () => {
       mode: "standalone",
       role: "master",
       modules: [],
-      kvorum_version: "0.1.0-test",
+      kvorum_version: "2.0.0-test",
     });
     expect(await call("CLIENT", "GETNAME")).toBe("me");
   });

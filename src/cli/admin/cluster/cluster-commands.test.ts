@@ -15,7 +15,7 @@ describe("kvorum status", () => {
     const { run, out } = fakeProcess();
     expect(await run("status", "--url", url)).toBe(0);
     const page = out().replaceAll(/127\.0\.0\.1:\d+/g, "ADDRESS");
-    expect(page).toContain("cluster 00112233  2 of 3 nodes ready  kvorum 0.1.0");
+    expect(page).toContain("cluster 00112233  2 of 3 nodes ready  kvorum 2.0.0");
     expect(page).toMatch(/^n1 +ready +alive +1 +3 +ADDRESS/m);
     expect(page).toMatch(/^n2 +ready +alive +1\+system +3 +ADDRESS/m);
     expect(page).toMatch(/^n3 +connection refused +suspect/m);

@@ -55,10 +55,7 @@ async function reachSettings(
 ): Promise<{ url: string; node: string; all: readonly SettingInfo[] }> {
   const { url, status } = await reachCurrent(flags.url, context);
   if (status.settings !== undefined) return { url, node: status.name, all: status.settings };
-  throw new CliError(
-    `${status.name} is starting, or runs a version without settings of the cluster`,
-    "`kvorum status` shows which. Until all nodes run 0.4, use the options of `kvorum serve`.",
-  );
+  throw new CliError(`${status.name} is starting`, "`kvorum status` shows what it waits for.");
 }
 
 async function change(

@@ -15,11 +15,7 @@ const FINISH_TIMEOUT_MS = 60_000;
 async function reach(urls: readonly string[]): Promise<{ url: string; upgrade: UpgradeStatus }> {
   const { url, status } = await reachNode(urls);
   if (status.upgrade !== undefined) return { url, upgrade: status.upgrade };
-  if (!status.ready) throw new CliError(`${status.name} is not ready`, "See `kvorum status`.");
-  throw new CliError(
-    `${status.name} runs ${status.version}, which cannot hold or finish an upgrade`,
-    "Ask an upgraded node with --url. To hold from the first node on, start the new version with KVORUM_HOLD_UPGRADE=true.",
-  );
+  throw new CliError(`${status.name} is not ready`, "See `kvorum status`.");
 }
 
 async function untilFinished(url: string): Promise<UpgradeStatus> {

@@ -13,7 +13,7 @@ export async function showPlan(
 ): Promise<void> {
   if (status.placement === undefined)
     throw new CliError(
-      status.ready ? "--dry-run needs all nodes upgraded" : `${status.name} is not ready`,
+      `${status.name} cannot plan yet`,
       "Nothing was changed. `kvorum status` says what is missing.",
     );
   const plan = await fetchPlan(url, request);

@@ -12,6 +12,7 @@ import { CliError, codeOf, EXIT, LOGIN_ADVICE } from "../failure.ts";
 import type { Environment } from "../input/environment.ts";
 import type { AnswerAt } from "./answers.ts";
 import { type Finding, noNodeAnswers, whatIsThere, whyUnreachable, NotReady } from "./endpoint-probe.ts";
+import { atFloor, refuseOldRelease } from "./floor.ts";
 import { type HttpAnswer, requestJson, requestWith } from "./http-request.ts";
 import { remote } from "./login.ts";
 import { findPublishedPorts, reachable } from "./published-ports.ts";
@@ -63,7 +64,7 @@ export async function reachNode(urls: readonly string[], keyspace?: string): Pro
   let removed: Reached | null = null;
   for (const url of urls) {
     try {
-      const reached = await knowing({ url, status: await fetchStatus(url) }, keyspace);
+      const reached = await knowing({ url, status: await usableStatus(url) }, keyspace);
       await findPublishedPorts(reached.status);
       if (reached.status.removed !== true) return reached;
       removed = reached;
@@ -90,6 +91,9 @@ export async function reachNode(urls: readonly string[], keyspace?: string): Pro
   throw noNodeAnswers(findings, "--url");
 }
 
+const usableStatus = (url: string): Promise<NodeStatus> =>
+  remote().helpsToUpgrade === true ? fetchStatus(url) : atFloor(() => fetchStatus(url));
+
 /** Rejects with `NotReady` if the node lacks the keyspace, and cannot confirm its catalog. */
 async function knowing({ url, status }: Reached, keyspace: string | undefined): Promise<Reached> {
   if (keyspace === undefined || status.keyspaces.some(({ name }) => name === keyspace))
@@ -115,7 +119,7 @@ async function reachBeside(resp: Address): Promise<Reached> {
   if (own === null || http === "") throw elsewhere("no Kvorum with an HTTP port is behind it");
   await findPublishedPorts(own);
   const url = urlOfHost(http);
-  const status = await fetchStatus(url).catch(async (error: unknown) => {
+  const status = await usableStatus(url).catch(async (error: unknown) => {
     if (error instanceof CliError || error instanceof NotReady) throw error;
     throw elsewhere(`its node's HTTP port, ${http}, does not answer (${whyUnreachable(error)})`);
   });
@@ -155,7 +159,7 @@ export async function fetchStatus(url: string, timeoutMs = timeout()): Promise<N
   const body = await get(url, "/v1/status", timeoutMs);
   if (typeof body !== "object" || body === null || !("replicas" in body))
     throw new Error("it is not a Kvorum node");
-  return body;
+  return refuseOldRelease(body);
 }
 
 /** `host`: a node's HTTP address, as the cluster reports it. */
@@ -243,7 +247,7 @@ export async function fetchPlan(url: string, request: PlannedRequest): Promise<P
 export async function verifyShard(url: string, group: GroupId, repair?: RepairOrder): Promise<Verification> {
   const { verification } = await carryOut(url, { type: "verify", group, repair }, VERIFY_TIMEOUT_MS);
   if (verification !== undefined) return verification;
-  throw new CliError(`${url} compared nothing`, "It may run an earlier version of Kvorum: ask another node.");
+  throw new CliError(`${url} compared nothing`, "Ask another node.");
 }
 
 async function carryOut(url: string, request: AdminInput, timeoutMs: number) {

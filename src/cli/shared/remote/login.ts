@@ -9,6 +9,7 @@ import type { Command } from "commander";
 import type { CliContext } from "../context.ts";
 import { variable } from "../input/environment.ts";
 import { CliError, usage } from "../failure.ts";
+import { helpsToUpgrade } from "./floor.ts";
 import { loginOf, namedCluster, type Target, targetsOf } from "./target.ts";
 import { decodeInput, followTextFile, readTextFile } from "../input/text-file.ts";
 
@@ -29,6 +30,8 @@ export interface Remote {
   readonly identity?: { readonly cert: string; readonly key: string };
   /** The addresses that the user has named, and by advertised address what `published-ports.ts` has found there. */
   readonly ports?: { readonly named: readonly Target[]; readonly published: Map<string, string> };
+  /** The command also works in a cluster that is below the floor (`floor.ts`). */
+  readonly helpsToUpgrade?: boolean;
 }
 
 interface RemoteFlags {
@@ -128,6 +131,7 @@ export async function resolveRemote(command: Command, context: CliContext): Prom
     encrypted,
     login,
     ports: { named: targets, published: new Map() },
+    helpsToUpgrade: helpsToUpgrade(command),
   };
 }
 

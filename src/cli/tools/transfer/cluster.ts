@@ -9,6 +9,7 @@ import type { Address } from "../../../core/world.ts";
 import { formatAddress, parseAddress } from "../../../server/options/notation.ts";
 import { CliError, messageOf } from "../../shared/failure.ts";
 import { countKeys, urlOfHost } from "../../shared/remote/http-client.ts";
+import { atFloor, refuseOldRelease } from "../../shared/remote/floor.ts";
 import { findPublishedPorts, reachable } from "../../shared/remote/published-ports.ts";
 import { connectFirst } from "../../shared/remote/resp-client.ts";
 import { openConnection, type RespConnection, statusOver } from "../../shared/remote/resp-connection.ts";
@@ -20,7 +21,7 @@ async function selected(connection: RespConnection, db: number): Promise<RespCon
   const [reply] = db === 0 ? [] : await connection.callAll([["SELECT", db]]);
   if (!(reply instanceof Failure)) return connection;
   connection.close();
-  throw new CliError(`Kvorum refuses database ${db}: ${reply.message}`, "Upgrade all nodes.");
+  throw new CliError(`Kvorum refuses database ${db}: ${reply.message}`, "Name the node's plain port for Redis clients, not the one for cluster clients.");
 }
 
 /** As `keyspaceOf` needs them. A database that does not exist yet will be like `default`. */
@@ -44,8 +45,8 @@ export async function openCluster(
   const link = new PipelineSender("Kvorum", async () => selected(await open(), db), report);
   await link.connect();
   const askStatus = async (): Promise<NodeStatus> =>
-    JSON.parse(textOf(await link.call("KVORUM", "STATUS"))) as NodeStatus;
-  let status = await askStatus();
+    refuseOldRelease(JSON.parse(textOf(await link.call("KVORUM", "STATUS"))) as NodeStatus);
+  let status = await atFloor(askStatus);
   if (keyspace !== undefined && status.keyspaces.every(({ name }) => name !== keyspace)) {
     // A read waits until the node has learned of its key's keyspace.
     await link.call("EXISTS", `${keyspace}:`);

@@ -58,7 +58,6 @@ export class SizeLimits {
     for (const [name, { least, most }] of this.#sizes) {
       const { maxBytes = 0, eviction = "noeviction" } = this.#target.keyspaces.get(name)!.limits;
       const answer = await this.#target.link.attempt("KVORUM", "SIZE", name);
-      // An older node does not tell.
       const used = typeof answer === "number" ? answer : null;
       const staying = eviction === "noeviction" && areNew ? (used ?? 0) : 0;
       const usage = used === null ? "" : `, of which ${formatBytes(used)} are used`;

@@ -94,7 +94,7 @@ describe("the OpenAPI document", () => {
 
 test("the document is served, also as a page without scripts or external resources", async () => {
   const served = (await (await fetch(`${endpoint.url}/v1/openapi.json`)).json()) as OpenApi;
-  expect(served).toEqual(JSON.parse(JSON.stringify(openApi("0.1.0-test"))));
+  expect(served).toEqual(JSON.parse(JSON.stringify(openApi("2.0.0-test"))));
   const response = await fetch(`${endpoint.url}/v1/docs`);
   expect(response.headers.get("content-type")).toBe("text/html; charset=utf-8");
   expect(response.headers.get("content-security-policy")).toMatch(/^default-src 'none'/);
