@@ -1,7 +1,6 @@
 /** `clock.json` notes a node's time, so that its next start can tell whether the machine's clock is plausible. */
 import { uptime } from "node:os";
 import type { Millis } from "../core/replication/machine.ts";
-import { SINCE } from "../core/versions.ts";
 import { type Disk, DiskError, type World } from "../core/world.ts";
 import { decodeChecked, encodeChecked } from "../io/storage/checked-json.ts";
 import { bootId } from "../io/world/platform/boot.ts";
@@ -44,21 +43,17 @@ export function plausibleTime(
   }
 }
 
-/** Begins once the node is ready, and has compared its clock. Returns what ends it. */
-export function noteTime(
-  node: Pick<Node, "wall" | "whenReady" | "clusterVersion">,
-  { disk, log }: World,
-): () => Promise<void> {
+/**
+ * Begins once the node is ready, and has compared its clock. Returns what ends it. No node is ready below the floor,
+ * where it may go back to a release that would let the note go stale.
+ */
+export function noteTime(node: Pick<Node, "wall" | "whenReady">, { disk, log }: World): () => Promise<void> {
   const boot = bootId();
   let timer: NodeJS.Timeout | undefined;
   let written = Promise.resolve();
   let isStopped = false;
   const note = (): void => {
     if (isStopped) return;
-    if (node.clusterVersion < SINCE.clockFile) {
-      timer = setTimeout(note, NOTE_EVERY_MS).unref();
-      return;
-    }
     const fields = { time: Math.floor(node.wall()), boot, uptime: Math.round(uptime() * 1000) };
     written = new Promise((done) =>
       disk.replace(FILE, encodeChecked(fields), (error) => {

@@ -37,6 +37,7 @@ import { BackupError, Interruption, RestoreStopped } from "../../backup/errors.t
 import { specSchema, usersSchema } from "../../backup/repository/manifest.ts";
 import type { Authentication } from "../access/authentication.ts";
 import { parseJson, readBody } from "../body.ts";
+import { problemOf } from "../data/calls.ts";
 import type { RouteInfo } from "../data/route.ts";
 import { HttpProblem, httpProblem, problem } from "../problems.ts";
 import { issuesOf } from "../../schemas/issues.ts";
@@ -103,7 +104,7 @@ function parsed<T>(schema: z.ZodType<T>, given: unknown): T {
 /** Commands up to 1.1.0 would leave a log without copies of shards, or keys that no run of a restore owns. */
 const outdatedCommand = (): BackupError =>
   new BackupError(
-    "this kvorum command is too old for the cluster",
+    "this kvorum command is too old for the cluster, and has to be upgraded",
     "Install the cluster's version of the command, and repeat it.",
   );
 
@@ -323,6 +324,8 @@ export function serveBackups(app: FastifyInstance, holder: Holder, authenticatio
     );
     for (const route of BACKUP_ROUTES)
       scope.post(route.path, async (request, reply) => {
+        const refusal = holder.node.upgradePending ?? null;
+        if (refusal !== null) throw problemOf(refusal);
         const audit = (change: object): void => authentication.auditChange(request, { change });
         const letFinish = (): void => authentication.letFinish(request);
         const answer = await route.handle({ ...parts, audit, letFinish }, request).catch(throwProblem);
