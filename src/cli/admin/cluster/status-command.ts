@@ -55,6 +55,16 @@ export function defineStatus(status: Command, context: CliContext): void {
       if (view.removed !== undefined) throw noMember(view.removed);
       const problem = diagnose(view).problems.find(({ severity }) => severity === "critical");
       if (problem === undefined) return;
+      // Members of an old release count as down, and the advice for that would lead to a needless recovery.
+      const pending = view.nodes.find(
+        ({ status }) => status?.obstacle?.problem === "upgrade-pending",
+      )?.status;
+      if (pending)
+        throw new CliError(
+          "the cluster serves no clients until its upgrade is complete",
+          printable(`${pending.name} waits for ${pending.obstacle!.reason}.`),
+          EXIT.unavailable,
+        );
       throw new CliError(
         `the cluster cannot serve all of its data. ${printable(problem.text)}`,
         printable(problem.advice),

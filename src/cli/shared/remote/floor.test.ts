@@ -1,6 +1,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import type { NodeStatus } from "../../../api/status.ts";
 import type { UpgradeStatus } from "../../../api/upgrade.ts";
+import { BEHIND } from "../../../node/requests/catalog-reader.ts";
 import { cleanUp, cluster } from "../../program.testkit.ts";
 import { fakeProcess } from "../context.testkit.ts";
 
@@ -45,10 +46,13 @@ test.each<Partial<NodeStatus>>([{ version: "0.3.0" }, { version: "1.2.0", upgrad
   },
 );
 
-test("status names another node whose release is too old", async () => {
-  const { cli, nodes } = await clusterWith({});
+test("status names another node whose release is too old, and no command turns to it", async () => {
+  const obstacle = { problem: "upgrade-pending", reason: "the upgrade of n2", milliseconds: 0 } as const;
+  const { cli, node, nodes } = await clusterWith({ ready: false, obstacle });
   nodes[1]!.state = { ...nodes[1]!.state, version: "1.2.0", upgrade: upgrade(11, 11) };
-  expect(await cli("status --all")).toContain("n2 runs 1.2.0");
+  expect(await cli("status --all")).toMatch(/n2 runs 1.2.0[^]*error: .*\n +n1 waits for the upgrade of n2/);
+  vi.spyOn(node.catalog, "catchUp").mockImplementation((done) => done(BEHIND));
+  expect(await cli("node list")).toContain("no majority confirms what n1 knows");
 });
 
 test("a command waits for a cluster that is about to reach the floor", async () => {

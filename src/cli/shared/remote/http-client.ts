@@ -101,8 +101,8 @@ async function knowing({ url, status }: Reached, keyspace: string | undefined): 
   return { url, status: await fetchCurrentStatus(url, ADMIN_TIMEOUT_MS) };
 }
 
-export const fetchCurrentStatus = (url: string, timeoutMs = timeout()): Promise<NodeStatus> =>
-  get(url, "/v1/status?current=true", timeoutMs) as Promise<NodeStatus>;
+export const fetchCurrentStatus = async (url: string, timeoutMs = timeout()): Promise<NodeStatus> =>
+  refuseOldRelease((await get(url, "/v1/status?current=true", timeoutMs)) as NodeStatus);
 
 /** Reaches a node over HTTP, given its RESP address. */
 async function reachBeside(resp: Address): Promise<Reached> {
