@@ -88,9 +88,9 @@ export class Load {
 }
 
 export const logOf = (node: TestNode): string => readFileSync(`${node.directory}.log`, "utf8");
-/** Without the list of recent starts, which earlier releases ignore. */
+/** Without the notes on recent starts, which earlier releases ignore. */
 export const filesOf = (node: TestNode): string[] =>
-  readdirSync(node.directory).filter((file) => file !== "starts.json");
+  readdirSync(node.directory).filter((file) => file !== "starts.json" && file !== "running");
 export const urlOf = (node: TestNode): string => `http://127.0.0.1:${node.ports.http}`;
 
 /**

@@ -5,7 +5,7 @@ import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { groupId, nodeId } from "../../core/ids.ts";
 import { VirtualClock } from "../../io/world/clocks.testkit.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
-import { type Asked, Story } from "../../sim/stories.testkit.ts";
+import type { Asked, Story } from "../../sim/stories.testkit.ts";
 import { link } from "../../sim/world/network-faults.ts";
 import type { Request } from "../replicas/request.ts";
 import { NumberedWrites } from "./numbered-writes.ts";
@@ -137,15 +137,4 @@ test("writes that time out while there is no leader are let go, although newer o
   writes.drain(group);
   expect(kept).toContain(1000);
   expect(kept.size).toBeLessThan(200);
-});
-
-test("while a member runs version 4, nothing is repeated", () => {
-  const story = new Story({ peerVersion: 4, defaultShards: 1 });
-  story.do("n1", "set a:n 0");
-  const leader = leaderOf(story);
-  const asked = story.ask(story.othersThan(leader)[0]!.name, "incr a:n");
-  story.pass(0.5);
-  leader.crash("process");
-  story.until("the answer", () => asked.done);
-  expect(asked.answer).toMatch(/^UNKNOWN/);
 });

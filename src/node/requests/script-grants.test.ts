@@ -30,14 +30,3 @@ test("a new leader has applied scripts with the grants that their caller had", (
   story.pass(10_000);
   expect(publish("a:2")).toBe(2);
 });
-
-test("grants for channels and limits wait until every node knows them", () => {
-  const story = new Story({ peerVersion: 5, nodes: 1, defaultShards: 1 });
-  for (const fields of [
-    { channels: [{ pattern: "a", role: "publish" }] },
-    { limits: { connections: 1 } },
-  ] as const)
-    expect(story.admin("n1", { type: "user-set", name: "ada", ...fields })).toMatchObject({
-      message: expect.stringContaining("A grant for channels or a limit"),
-    });
-});

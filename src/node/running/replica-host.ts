@@ -4,7 +4,7 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { databaseOfKeyspace } from "../../core/keys/databases.ts";
 import type { Committed } from "../../core/replication/machine.ts";
 import type { OrderedVocabulary } from "../../core/replication/ordered.ts";
-import { type Clock, DiskError } from "../../core/world.ts";
+import { type Clock, DiskError, OLDEST_PEER_VERSION } from "../../core/world.ts";
 import type { HistoryLimits } from "../../data/engine/state/history.ts";
 import { internalCallOf } from "../../data/shard/internal-call.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
@@ -103,7 +103,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
     farthestRoundTrip: () => parts.roundTrips.farthest,
     leaseMargin: (group) => {
       // An earlier release may not read the record of a promise.
-      if (parts.isBelowFloor()) return null;
+      if (table().clusterVersion < OLDEST_PEER_VERSION) return null;
       if (group !== SYSTEM_GROUP) return 0;
       const viewed = table().catalog.groups.filter(({ view }) => view !== undefined);
       const lag = parts.loads.lastingLag(clock.now(), (node) =>

@@ -10,6 +10,7 @@ import type { HandoverStatus } from "../../api/status.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { Failure } from "../../core/reply.ts";
+import { OLDEST_PEER_VERSION } from "../../core/world.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
 import type { Gone } from "../../core/gone.ts";
 import { floorOf } from "../catalog/floor.ts";
@@ -587,7 +588,8 @@ export class Running {
 
   #upgradeStore(): void {
     // A member's version is in the catalog only after older versions refuse its directory.
-    if (this.context.isBelowFloor()) return;
+    // Not the floor: a simulated node that plays an earlier release must leave that release's store too.
+    if (this.context.table().clusterVersion < OLDEST_PEER_VERSION) return;
     const { state } = this.storage;
     state.addChecksums(() => !this.space.isFull);
     state.shareFiles(() => this.space.room);

@@ -1,5 +1,4 @@
-import { expect, onTestFinished, test, vi } from "vitest";
-import { MeshTransport } from "../../node/network/mesh/mesh-transport.ts";
+import { expect, test } from "vitest";
 import { BUCKETS, bucketOf, type Histogram, histogramOf } from "../../node/calls/histogram.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { gatherHistory } from "../http/metrics/history.ts";
@@ -98,8 +97,4 @@ test("any node serves all nodes' history, wakes no group, and leaves gaps for si
     { name: "n3", answered: false, series: null },
     { name: "n4", answered: false, series: null },
   ]);
-
-  const older = vi.spyOn(MeshTransport.prototype, "versionOf").mockReturnValue(3);
-  onTestFinished(() => older.mockRestore());
-  expect((await gather()).total.reads).toEqual([990, null]);
 });

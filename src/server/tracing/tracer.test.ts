@@ -8,10 +8,7 @@ const TRACE = "12".repeat(16);
 const CALLER = "ab".repeat(8);
 const traceparent = `00-${TRACE}-${CALLER}-01`;
 
-function traced(
-  options: Partial<ClusterOptions> = { peerVersion: 4 },
-  sampling: Sampling = { ratio: 0, parentBased: true },
-) {
+function traced(options: Partial<ClusterOptions> = {}, sampling: Sampling = { ratio: 0, parentBased: true }) {
   const spans: Span[] = [];
   const sink = { counters: { exported: 0, dropped: 0 }, add: (span: Span) => void spans.push(span) };
   const tracer = new SpanTracer(sampling, sink, () => story.cluster.scheduler.now());
@@ -76,7 +73,9 @@ test("a failure shows where the request was stuck", () => {
   story.do(leader.name, "set secret 0");
   entry.crash();
   third.crash();
-  expect(tree(leader.name, "set secret 1")).toMatch(/^SET!(timeout|unknown)\(.*commit!/);
+  expect(tree(leader.name, "set secret 1")).toBe(
+    "SET!timeout(shard!timeout(queue, commit, wait for leader!timeout))",
+  );
   story.pass(5000);
   expect(tree(leader.name, "set secret 2")).toBe("SET!no-leader(shard!no-leader(wait for leader!no-leader))");
 });

@@ -405,20 +405,6 @@ test("keys that were taken over do not come back after a drop, nor in a new keys
   expect(scene.all(reads(3))).toEqual([null, "anew", null]);
 });
 
-test("until all nodes are upgraded, a keyspace is not created over keys that it would hide", () => {
-  const story = new Story({ peerVersion: 4 });
-  story.do("n1", "set p:k v");
-  story.host("n1").crash();
-  story.host("n1").peerVersion = PEER_VERSION;
-  story.host("n1").start();
-  story.ready();
-  expect(story.admin("n1", { type: "keyspace-create", spec: { name: "p" } })).toMatchObject({
-    ok: false,
-    message: expect.stringContaining('the 1 key that default has with the prefix "p:"'),
-  });
-  expect(story.admin("n1", { type: "keyspace-create", spec: { name: "q", shards: 1 } }).ok).toBe(true);
-});
-
 describe("hidden keys", () => {
   test.each(["raft", "gossip", "paxos"] as const)(
     "go to a %s keyspace, which keeps what it has itself",

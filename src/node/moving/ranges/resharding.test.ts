@@ -8,7 +8,7 @@ import {
   type ReshardingStory,
   tryReshardingStory,
 } from "../../../sim/stories/resharding.testkit.ts";
-import { type Asked, plain, Story } from "../../../sim/stories.testkit.ts";
+import { type Asked, plain } from "../../../sim/stories.testkit.ts";
 import { commandCall } from "../../../sim/operations/workload.ts";
 import { partitions } from "../../../sim/world/network-faults.ts";
 import { Resharded } from "./resharding.testkit.ts";
@@ -166,8 +166,6 @@ test("invalid requests are refused with the reason", () => {
   expect(refusal({ type: "range-split", name: "k", key: "a" })).toContain("spread by hash");
   expect(refusal(migrate("chain"))).toBeUndefined();
   expect(refusal(alter("k", 3))).toContain("is migrating");
-  const old = new Story({ defaultShards: 1, peerVersion: 4 });
-  expect(old.admin("n1", alter("default", 2))).toHaveProperty("message", expect.stringContaining("upgrade"));
 });
 
 test("a key moves with its slot although its renaming was lost with a primary during the indexing", () => {

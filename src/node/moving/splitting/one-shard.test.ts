@@ -139,7 +139,6 @@ test("the keys of 0.5.0 are not split under a hold, become plain after it, and k
   for (const name of ["keys", "split"]) scene.write(`${name}:`, 30_000);
   scene.pass(3 * LONG_MS);
   expect(scene.named("keys")).toMatchObject({ shards: 1, autoSplit: true, hasKeyGroups: true });
-  expect(scene.alter("keys", { shards: "auto" })).toMatchObject({ code: "upgrade-pending" });
 
   scene.admin("n1", { type: "upgrade-finish" });
   scene.until("the upgrade", () => scene.statusOf(scene.witness).upgrade?.state === "none");

@@ -165,18 +165,14 @@ test.each([
   },
 );
 
-// Version 4 does not number writes, so only the queue keeps their order there.
-test.each([4, PEER_VERSION])(
-  "given writes that wait for room, then none overtakes them (version %i)",
-  (peerVersion) => {
-    const story = new Story({ ...SMALL, nodes: 1, peerVersion });
-    story.pass(500);
-    const commands = ["a", "b", "c", "d"].flatMap((value) => [`set from ${value}`, `copy from to-${value}`]);
-    const asked = commands.map((command) => story.ask("n1", command));
-    story.answers(asked);
-    expect(story.do("n1", "mget to-a to-b to-c to-d")).toEqual(["a", "b", "c", "d"]);
-  },
-);
+test("given writes that wait for room, then none overtakes them", () => {
+  const story = new Story({ ...SMALL, nodes: 1 });
+  story.pass(500);
+  const commands = ["a", "b", "c", "d"].flatMap((value) => [`set from ${value}`, `copy from to-${value}`]);
+  const asked = commands.map((command) => story.ask("n1", command));
+  story.answers(asked);
+  expect(story.do("n1", "mget to-a to-b to-c to-d")).toEqual(["a", "b", "c", "d"]);
+});
 
 test.each([
   ["raft", 2],

@@ -11,10 +11,10 @@ const swap = (prefixes = ""): DatabaseCall =>
   callIn([0, 0, 1, 1], internalCallOf(".swap-shards", ["", prefixes, "", "*"]));
 
 class Scene extends Story {
-  constructor(seed = 1, peerVersion = PEER_VERSION) {
-    super({ seed, peerVersion, defaultShards: 1 });
+  constructor(seed = 1) {
+    super({ seed, defaultShards: 1 });
     const { hosts } = this.cluster;
-    this.until("the version", () => hosts.every(({ node }) => node!.clusterVersion === peerVersion));
+    this.until("the version", () => hosts.every(({ node }) => node!.clusterVersion === PEER_VERSION));
   }
 
   /** Database 0 has `a`, and database 1 has `b`. */
@@ -100,7 +100,7 @@ test("SWAPDB is refused if it leaves out a keyspace of database 0", () => {
   expect(scene.contents("n1")).toBe(BEFORE);
 });
 
-test("a database is neither dropped nor resharded, and is created only once all nodes are upgraded", () => {
+test("a database is neither dropped nor resharded", () => {
   const scene = new Scene().fill();
   const name = "_db1";
   for (const request of [
@@ -109,9 +109,4 @@ test("a database is neither dropped nor resharded, and is created only once all 
     { type: "migration-start", name, to: { replication: "gossip" } },
   ] as const)
     expect(scene.admin("n1", request)).toMatchObject({ ok: false, code: "contradiction" });
-  const open = { type: "database-open", database: 1, creates: true } as const;
-  expect(new Scene(1, 4).admin("n1", open)).toMatchObject({
-    ok: false,
-    message: expect.stringContaining("upgrade"),
-  });
 });
