@@ -505,7 +505,7 @@ export function splitHint(reply: string): { readonly text: string; readonly hint
 export function hintOf(code: ErrorCode, message: string): string {
   const row = ERRORS[code];
   const { text, hint } = splitHint(message);
-  // Older nodes, and replies that shards remember, end with the row's hint whatever the cause is.
+  // Replies that shards remember end with the row's hint whatever the cause is.
   if (hint === null || hint === row.hint) return hintFor(row, text);
   // An indefinite error may quote the refusal of one attempt, whose "try again" would have the work done
   // twice.

@@ -76,13 +76,13 @@ export type ClientMessage<Operation = WireOperation> =
   | ChannelsMessage
   | RelayMessage;
 
-/** In both directions, from cluster version 5 on: `channel-messages.ts` has the body. */
+/** In both directions: `channel-messages.ts` has the body. */
 interface ChannelsMessage {
   readonly type: "channels";
   readonly body: Uint8Array;
 }
 
-/** In both directions, from cluster version 6 on: `relay-messages.ts` has the body. An empty one closes the link. */
+/** In both directions: `relay-messages.ts` has the body. An empty one closes the link. */
 interface RelayMessage {
   readonly type: "relay";
   /** Chosen by the client. */

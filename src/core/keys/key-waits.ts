@@ -85,7 +85,7 @@ export interface KeyWaitsHost {
   watch(group: GroupId, prefix: Uint8Array, listener: ShardListener): { close(): void };
 }
 
-/** Older nodes do not report being cut off, so a watch that is silent for this long is reopened. */
+/** A watch that is silent for this long is reopened, in case its end was lost. */
 export const MAX_SILENCE_MS = 10_000;
 /** The retry after a transient failure. */
 export const SOON: NotYet & { readonly retryAfter: Millis } = { retryAfter: 100, refreshAfter: 100 };

@@ -37,7 +37,9 @@ test("a minority serves only if it is from the last view", () => {
   const primary = shard({ replication: "primary", ack: "all", minInSync: 1 }, { lastView });
   expect(mustServe(primary, "write", world("345"))).toBe(true);
   expect(mustServe(primary, "write", world("1245"))).toBe(false);
-  expect([fewestDisks(primary), fewestDisks(shard({ replication: "primary", ack: "majority" }))]).toEqual([1, 2]);
+  expect([fewestDisks(primary), fewestDisks(shard({ replication: "primary", ack: "majority" }))]).toEqual([
+    1, 2,
+  ]);
 });
 
 test("other nodes stand in for the writes of a sloppy quorum only", () => {

@@ -55,8 +55,6 @@ export interface ReplicaHost {
   isAbsent(node: NodeId, group: GroupId): boolean;
   /** This node is in touch with the leader of the system group, and so hears of new views. */
   followsCatalog(): boolean;
-  /** The version of the peer protocol that `node` speaks. */
-  versionOf(node: NodeId): number;
   /** The prefix of each message that the group sends. */
   frameStart(group: GroupId, era?: number): Uint8Array;
   send(to: NodeId, frame: Bytes): void;

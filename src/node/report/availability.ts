@@ -91,7 +91,7 @@ export function shortageOf(shard: ShardView, present: ReadonlySet<string>): Outa
     // Other nodes stand in for writes only.
     return working >= r && (sloppy ? present.size : working) >= w ? null : "no-quorum";
   }
-  // Until all nodes are upgraded, a view shrinks to the replicas that are left.
+  // A view that an early release has stored names no minimum, and shrinks to the replicas that are left.
   if (promises.merges || promises.views) return null;
   const hasMajority = (names: readonly string[]): boolean => 2 * names.filter(works).length > names.length;
   const incoming = shard.voters ?? voters.map(({ node }) => node);

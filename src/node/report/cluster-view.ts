@@ -95,7 +95,7 @@ export interface ClusterView {
   /** The system group first, then the shards in the catalog's order. */
   readonly shards: readonly ShardView[];
   readonly quarantine: QuarantineInfo;
-  /** Absent until all nodes are upgraded. */
+  /** Absent until the cluster of an earlier release has completed its upgrade. */
   readonly placement?: PlacementStatus;
 }
 

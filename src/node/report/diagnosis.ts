@@ -234,9 +234,7 @@ function unservedShards(view: ClusterView): Problem[] {
       stalled: () =>
         `Check the disks and logs of ${listOf([...holders])}, and look for long commands with \`SLOWLOG GET\`.`,
       "late-lease": () =>
-        "The nodes answer each other too slowly: check their load, and the round trips in `kvorum status`. " +
-        "Leases follow the round trips only once all nodes are upgraded; until then, raise " +
-        "raft.electionTimeoutMin and raft.electionTimeoutMax on all nodes to four and eight round trips.",
+        "The nodes answer each other too slowly: check their load, and the round trips in `kvorum status`.",
       "too-few-in-sync": () =>
         tooFewAdvice(
           shards,
@@ -409,7 +407,7 @@ function missingNodes(view: ClusterView): Problem[] {
         `${name} is connected, but gave no report`,
         unresolved
           ? `Its address ${http} does not resolve here. On a Docker host, name the published ports of all nodes in KVORUM_URL.`
-          : "It may be paused or overloaded, or run an older version. Check its log.",
+          : "It may be paused or overloaded. Check its log.",
       );
     if (maintenance && !isMinority)
       return warning(

@@ -37,7 +37,7 @@ interface Change {
   readonly text: string;
   readonly keyspace?: string;
   readonly shards?: readonly (readonly [shard: number, group: number, term: number])[];
-  /** This and `handover` are for `causes.ts`. Nodes of older versions leave them out. */
+  /** This and `handover` are for `causes.ts`. */
   readonly about?: { readonly node: string; readonly change: NodeChange };
   readonly handover?: { readonly from: string; readonly to: string };
 }

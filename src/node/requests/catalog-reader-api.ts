@@ -3,7 +3,7 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Settings } from "../../api/settings.ts";
 
-/** Calls back once, possibly at once. A refusal is definite, and clients of all versions try again after it. */
+/** Calls back once, possibly at once. A refusal is definite, and clients try again after it. */
 export interface CatalogReader {
   /** Without a refusal, this node's catalog has every change from before the call. */
   catchUp(done: (refusal: Failure | null) => void): void;

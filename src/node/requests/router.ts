@@ -216,7 +216,7 @@ export class Router {
     }
     const closed = whyRestoreRefuses(this.#node.table().closed, group, request.operation);
     if (closed !== null) {
-      // A code after which clients of every version try again.
+      // A code after which clients try again.
       request.giveUp("contended", closed);
       return;
     }
@@ -235,7 +235,7 @@ export class Router {
     }
     const shortage = write ? this.#parts.short.of(group) : null;
     if (shortage !== null) {
-      // The code by which clients of every version know a shard that is unavailable for now.
+      // The code by which clients know a shard that is unavailable for now.
       if (shortage.isLasting) request.giveUp("no-leader", shortage.detail);
       else this.#park(request, shortage.detail);
       return;

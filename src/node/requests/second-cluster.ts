@@ -7,7 +7,7 @@ import type { Catalog } from "../catalog/state.ts";
 /** Reads go on, also in transactions, so that the data can be exported. */
 export function refuseAsSecondCluster({ yieldsTo = null }: Catalog, operation: Operation): Failure | null {
   if (yieldsTo === null || callsOf(operation).every(({ spec }) => spec.access !== "write")) return null;
-  // The code after which clients of every version try another node.
+  // The code after which clients try another node.
   return failureReply(
     "no-leader",
     `This is a second cluster beside the one at ${yieldsTo.address}, and takes no writes (kvorum doctor).`,

@@ -1,5 +1,5 @@
 /**
- * Says why a request got no answer in time. The code `no-leader` stands for every definite expiry, since released
+ * Says why a request got no answer in time. The code `no-leader` stands for every definite expiry, since
  * clients try again after it. So the message has to tell the causes apart, and it states only what this node sees.
  */
 import type { GroupId } from "../../core/ids.ts";

@@ -131,7 +131,6 @@ export function openReplicas(parts: Parts): ReplicaSet {
     slowSyncTime: () => (above.isSlow(identity.node) ? storage.log.latency.current : 0),
     isAbsent: above.isAbsent,
     followsCatalog: () => replicas.ordered(SYSTEM_GROUP)?.cutOff === null,
-    versionOf: (node) => transport.versionOf(node),
     founders: identity.founding ? identity.members.map((member) => member.id) : null,
     frameStart: protocolFrameStart,
     send: (to, frame) => {

@@ -101,7 +101,7 @@ function readOwn(r: ByteReader, kind: number): OwnMessage {
   }
 }
 
-/** An answer in epoch 0 ends before this field, as those of older versions do. */
+/** An answer in epoch 0 ends before this field. */
 function readStamp(r: ByteReader): number {
   const epoch = r.varint();
   if (epoch === 0) throw new CodecError("an answer that names epoch 0");

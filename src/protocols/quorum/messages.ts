@@ -13,7 +13,7 @@ export type QuorumMessage =
   | { readonly type: "store"; readonly id: CallId; readonly delta: Uint8Array }
   /** Keep this write for a holder that does not answer. Answered like `store`. */
   | { readonly type: "hint"; readonly id: CallId; readonly for: NodeId; readonly delta: Uint8Array }
-  /** `epoch`: the latest that the sender has entered; absent for 0, which is all that older versions know. */
+  /** `epoch`: the latest that the sender has entered; absent for 0. */
   | { readonly type: "stored"; readonly id: CallId; readonly epoch?: number }
   /**
    * Refused: too much is pending here, or too many earlier writes are missing. For `examine`: the answer is

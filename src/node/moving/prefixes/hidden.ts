@@ -1,4 +1,4 @@
-/** Counts the keys that `default` has with a prefix, by a command that nodes of every version know. */
+/** Counts the keys that `default` has with a prefix. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { isDatabase } from "../../../core/keys/databases.ts";

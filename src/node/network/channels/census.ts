@@ -30,7 +30,7 @@ export interface CensusHost {
 const ASK = 0;
 const TELL = 1;
 
-/** The maximum wait for a node that does not answer, such as a stopped or older one. */
+/** The maximum wait for a node that does not answer, such as a stopped one. */
 const ANSWER_TIMEOUT_MS = 250;
 const RETRY_MS = 1000;
 /** Names per message and turn, so that the disconnect of a client with many subscriptions blocks nothing. */

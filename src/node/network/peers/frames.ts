@@ -8,14 +8,14 @@
  *   membership   failure detection: a message of src/protocols/swim
  *   channel      publish/subscribe: a message of src/protocols/broadcast, and its guarantee
  *   load         the sender's event-loop lag
- *   saturated    the sender's event loop has no time to spare (loads.ts); from version 7 on
- *   room         the sender's free disk space, while it is near its reserve; from version 5 on
- *   disk         the sender's speed (cluster/slow/slow-nodes.ts), as JSON; from version 6 on
- *   clock        clock readings (cluster/cluster-clock.ts), as JSON; from version 5 on
- *   echo         pings that measure round trips (round-trips.ts), as JSON; from version 5 on
- *   marks        how far nodes have written their logs (rollback/SPEC.md), as JSON; from version 6 on
- *   relay        a packet between a caller and a server of objects (call-relay/SPEC.md); from version 6 on
- *   locations    where such servers are connected (call-relay/locations.ts), as JSON; from version 6 on
+ *   saturated    the sender's event loop has no time to spare (loads.ts)
+ *   room         the sender's free disk space, while it is near its reserve
+ *   disk         the sender's speed (cluster/slow/slow-nodes.ts), as JSON
+ *   clock        clock readings (cluster/cluster-clock.ts), as JSON
+ *   echo         pings that measure round trips (round-trips.ts), as JSON
+ *   marks        how far nodes have written their logs (rollback/SPEC.md), as JSON
+ *   relay        a packet between a caller and a server of objects (call-relay/SPEC.md)
+ *   locations    where such servers are connected (call-relay/locations.ts), as JSON
  *   comparison   replica comparison (cluster/comparison.ts), as JSON
  *   quarantine   requests that harm processes (quarantine/messages.ts), as JSON
  *   lease        leases for serving in the views of groups (views/leases.ts), as JSON
@@ -180,7 +180,6 @@ export function encodeLoadFrame(lag: Millis): Uint8Array {
 
 export const SATURATED_FRAME: Uint8Array = Uint8Array.of(KIND.saturated);
 
-/** From cluster version 5 on. */
 export function encodeRoomFrame({ bytes, isOverloaded }: RoomReport): Uint8Array {
   const writer = new ByteWriter(16);
   writer.u8(KIND.room);

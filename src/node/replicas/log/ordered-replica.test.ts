@@ -54,7 +54,6 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
     schedule: () => undefined,
     lateness: () => 0,
     frameStart: () => new Uint8Array(0),
-    versionOf: () => 2,
     leaseUntil: () => 0,
     onLeaderChange: () => undefined,
     onForgotten: () => undefined,
