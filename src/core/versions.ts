@@ -1,42 +1,22 @@
 /**
- * The cluster version that each feature needs (docs/internals/formats.md). Whatever an older node could not
- * read, or would apply differently, compares the cluster version with its row. A message that leaves nothing
- * stored may compare the version of its link instead. A released row never changes: old log entries depend on it.
+ * The cluster versions from which stored data follows a rule (docs/internals/formats.md). A log entry or a catalog
+ * command is applied under the version that it was written with, so a released row never changes.
+ *
+ * Code that sends or proposes may assume `OLDEST_PEER_VERSION`, unless it runs before a cluster has reached that
+ * (node/catalog/floor.ts). It compares the cluster version with every later row.
  */
 export const SINCE = {
-  // Before release 0.2.
-  /** Idle groups stop their heartbeats. */
-  quiescence: 2,
-  /** The protocols `primary` and `chain`. */
-  views: 3,
-
   // Release 0.2.
-  backups: 4,
-  blockingPops: 4,
-  /** Nodes tell each other who subscribes to channels. */
-  census: 4,
-  /** Timers of protocols carry the number of active groups. */
-  activeGroupLimit: 4,
   /** Every write of a field records it in the hash's header. */
   hashOrder: 4,
-  /** An older node would take one for a change of the catalog. */
-  inquiries: 4,
   /** `active`, `paxos`, `etcd`, placement by range, and further rules for conflicts. */
   keyspaceChoices: 4,
-  /** Also Kvorum's other own data types. */
-  locksAndQueues: 4,
-  longMergingAnswers: 4,
   /** A node's `mesh` counts. */
   mesh: 4,
-  migration: 4,
   quarantine: 4,
-  ranges: 4,
-  /** Lists, sorted sets, streams, and the other commands of Redis 7.0 that 0.1.0 lacks. */
-  redis7: 4,
+  /** The scripts of the oldest entries know all commands up to this version. */
   scripts: 4,
-  /** A request may have a `traceparent`. */
-  traces: 4,
-  /** Across shards, or all-or-nothing. An intent that states no version has this one. */
+  /** An intent that states no version has this one. */
   transactions: 4,
   /** A write does not replace a sibling that its client has not seen. */
   unseenSiblings: 4,
@@ -45,15 +25,11 @@ export const SINCE = {
   // Release 0.3.
   /** `.xadd-after`. */
   appendAfter: 5,
-  /** The typed client's messages for channels. */
-  channels: 5,
-  /** Nodes compare their clocks, and measure round trips. */
-  clusterClock: 5,
   /** `QUEUE.NEXT` and `QUEUE.ACKALL`. */
   combinedAcks: 5,
   /** Limits of cost apply to log entries. Reads outside the log are always limited. */
   costs: 5,
-  /** An older node would route keys with the prefix `_db1:` to the database. */
+  /** The catalog has keyspaces for the databases other than 0, such as `_db1`. */
   databases: 5,
   /** Keyspaces can have a size limit. */
   eviction: 5,
@@ -61,13 +37,10 @@ export const SINCE = {
   expiringCounts: 5,
   fieldExpiry: 5,
   gossipOptions: 5,
-  leaseMargins: 5,
   /** Before, views shrink to a single member. */
   minInSync: 5,
   /** Command numbers go on above those of an earlier history. */
   newHistories: 5,
-  /** Nodes number the writes that they forward, and can repeat them. */
-  numberedWrites: 5,
   /** A shard pops for its waiters. */
   offers: 5,
   /** Replicas are a target, and the planner moves them. */
@@ -81,9 +54,6 @@ export const SINCE = {
   resharding: 5,
   /** A shard's time can be set back after a clock has leapt. */
   rewinding: 5,
-  roomReports: 5,
-  /** Before, `rumor:` channels work as ordinary ones. */
-  rumors: 5,
   /** Scripts have a wider scope and higher limits. */
   scriptNeeds: 5,
   /** Transactions that conflict take turns. */
@@ -94,28 +64,15 @@ export const SINCE = {
   // Release 0.4.
   /** `.advance`. */
   advance: 6,
-  /** The source of moved keys waits until its nodes have their new home. */
-  arrivals: 6,
-  /** The catalog records the last backups. */
-  backupRecords: 6,
   /** A blocked consumer gets the errors of a new one, as since Redis 7.2. */
   blockedStreamErrors: 6,
-  /** Nodes relay around broken links. */
-  bridges: 6,
-  /** Nodes take `otherGroups`, and confirm their topology on request. */
-  catalogChecks: 6,
-  /** Older nodes would digest the catalog in another form. */
-  catalogComparison: 6,
   /** A restore closes its keys, and can replace them. */
   closedRestores: 6,
   /** `clock.json`. An older version would leave it to go stale, and to mislead the next upgrade. */
   clockFile: 6,
   containedLeaps: 6,
-  diskReports: 6,
   /** A declaration's `formerly` reaches the catalog. */
   formerProtocols: 6,
-  /** Leaders report the progress of forwarded writes. */
-  forwardProgress: 6,
   grownRanges: 6,
   /** `.hcommit`. */
   hashCommit: 6,
@@ -131,10 +88,6 @@ export const SINCE = {
   loans: 6,
   /** `.making-room`. */
   makingRoom: 6,
-  /** Nodes store and exchange marks, which reveal old copies of a volume. */
-  marks: 6,
-  /** Every proposer looks into the archive. */
-  paxosArchive: 6,
   pendingPromotions: 6,
   popPipelines: 6,
   /** A blocking pop that nobody competes with is not charged for the steps of a wait queue. */
@@ -143,42 +96,28 @@ export const SINCE = {
   postponing: 6,
   /** The state store may have checksums. */
   recordChecksums: 6,
-  /** Nodes relay the calls of objects. */
-  relay: 6,
-  /** `.changes` tells which command made each change. */
-  remoteCauses: 6,
   /** The catalog has `removed`. */
   removedNodes: 6,
   /** A job that is replaced while active gets no further attempt. */
   replacedJobs: 6,
   /** `.expire` drops replies that may hold values, without a further write. */
   replyExpiry: 6,
-  /** Every coordinator resolves references to pinned replies. */
-  replyReferences: 6,
   /** The servers of a directory can resume their keys after an outage. */
   resumedLeases: 6,
-  /** A drop waits for its decisions, and `default` counts on above it. */
+  /** `default` counts on above a dropped keyspace. */
   safeDrops: 6,
-  /** The catalog has settings and maintenance marks. */
-  settings: 6,
-  /** Nodes measure their replicas, and the catalog has `sizes`. */
+  /** The catalog has `sizes`. */
   sizes: 6,
   /** A record of the index by slot may list many keys. */
   slotPacks: 6,
-  /** Every replica keeps a journal for a backup that follows. */
-  standbyJournals: 6,
   /** A reply that may be the only copy of its data is stored whatever its size. */
   takenData: 6,
-  /** Users have grants for channels and limits, and a script's scope has the former. */
-  tenants: 6,
   /** Merging keyspaces delete in pieces. */
   trim: 6,
   /** Only their lifetimes bound the numbers of sessions and idempotency keys. */
   uncountedSessions: 6,
   /** Before, `active` without `answer` means `first`. */
   uniformDefault: 6,
-  /** The catalog has `yieldsTo`. */
-  yielding: 6,
 
   // Release 0.5.
   /** The cluster chooses the number of shards, and transactions can hold whole shards whose slots are at rest. */
@@ -187,10 +126,6 @@ export const SINCE = {
   deliveries: 7,
   /** Short replies lie in the record of their session. */
   inlineReplies: 7,
-  /** Nodes report that they are saturated, so the leaders of a keyspace can stay together until then. */
-  saturation: 7,
-  /** A followed backup goes on with copies of shards whose changes no journal has. */
-  shardCopies: 7,
   /** `.hrange`, by which served objects read their tables. */
   tables: 7,
 
@@ -201,24 +136,16 @@ export const SINCE = {
   stableTombstones: 8,
   /** `KEEP` and `LOST` of `DIRECTORY.RELEASE`. */
   keptStates: 8,
-  /** Nodes hold snapshots of hashes for each other, from which objects are exported. */
-  hashSnapshots: 8,
   /** Values in the state store may share files. */
   sharedValueFiles: 8,
-  /** The catalog records failed backups. */
-  backupFailures: 8,
   /** The catalog marks nodes that do not answer. */
   downNodes: 8,
   /** A shard that resharding adds begins on the nodes of the shard that it takes keys from. */
   splitsInPlace: 8,
   /** Scripts list and count the keys of a shard whose slots have moved. */
   reshardedScans: 8,
-  /** Served objects of format 3, whose tables have triggers. */
-  triggers: 8,
 
   // Release 1.0.
-  /** Served objects store notes on their waiting work. */
-  waitingWork: 9,
   /** Of the former replicas of a group, the catalog lists only its founders. */
   departedFounders: 9,
   /** Directories have fencing tokens for command numbers above 2^40. */
@@ -237,18 +164,12 @@ export const SINCE = {
   // Release 1.2.
   /** A command in the log that meets a damaged collection is refused, and changes nothing. */
   refusedDamage: 11,
-  /** Closed keys belong to one run of a restore, and shards refuse the writes of a run that has been replaced. */
-  ownedRestores: 11,
-  /** A followed backup records how the replica that it follows differs from the join of a merging shard. */
-  mergingOrigins: 11,
   /** Values in the state store may be compressed with symbol tables. */
   compressedValues: 11,
   /** A short script leaves no trace in the costs of its log entry, apart from its reply. */
   shortScripts: 11,
 
   // Release 1.3.
-  /** Nodes report the speed of their processes too, and give way below the limits for disks. */
-  slowNodes: 12,
   /** Session tokens derive from the log time instead of the command number. */
   timedTokens: 12,
 } as const;

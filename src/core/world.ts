@@ -251,7 +251,7 @@ export interface TransportHandlers {
   onSupplanted?(peer: NodeId): void;
 }
 
-/** The version of the peer protocol. `SINCE` in `versions.ts` lists what each one added. */
+/** The version of the peer protocol. `SINCE` in `versions.ts` lists the rules that begin with each one. */
 export const PEER_VERSION = 12;
 
 /** That of release 1.3.0. A node links with no older one, and serves no cluster below it (`node/catalog/floor.ts`). */

@@ -25,12 +25,12 @@ const FIRST_PAGE_KEYS = 4;
 const PAGE_KEYS = 2000;
 
 /** Scans one shard at a time. Keyspaces without such keys are left out. */
-export function findHidden(
+function findHidden(
   ask: NodeContext["askShard"],
   shardsOfDefault: readonly GroupId[],
   keyspaces: readonly string[],
   done: (found: readonly HiddenKeys[] | Failure) => void,
-  pattern: Uint8Array = EMPTY,
+  pattern: Uint8Array,
 ): void {
   const found = keyspaces.map((keyspace) => ({ keyspace, keys: 0, examples: [] as string[] }));
   const scan = (at: number, from: Uint8Array | null): void => {
