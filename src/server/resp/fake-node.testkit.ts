@@ -155,11 +155,12 @@ export class FakeNode implements KvorumNode {
   }
 
   groupOf(key: string): GroupId {
-    return this.groupOfKey(Buffer.from(key), 0);
+    return this.groupOfKey(Buffer.from(key), 0)!;
   }
 
-  groupOfKey(key: Uint8Array, database: number): GroupId {
-    return this.#table.groupOfKey(this.#table.keyspaceOfKey(key, database)!, key);
+  groupOfKey(key: Uint8Array, database: number): GroupId | null {
+    const keyspace = this.#table.keyspaceOfKey(key, database);
+    return keyspace ? this.#table.groupOfKey(keyspace, key) : null;
   }
 
   /** Two keys of different shards of the default keyspace. */
@@ -374,7 +375,8 @@ export class FakeNode implements KvorumNode {
     return { counters: {}, gauges: {} };
   }
 
-  admin(_request: AdminRequest, done: (result: AdminResult) => void): void {
+  admin(request: AdminRequest, done: (result: AdminResult) => void): void {
+    if (request.type === "database-open" && !request.creates) return done({ ok: true, detail: "" });
     done({ ok: false, code: "bad-request", message: "a fake node has no administration" });
   }
 
