@@ -68,8 +68,6 @@ export const SINCE = {
   blockedStreamErrors: 6,
   /** A restore closes its keys, and can replace them. */
   closedRestores: 6,
-  /** `clock.json`. An older version would leave it to go stale, and to mislead the next upgrade. */
-  clockFile: 6,
   containedLeaps: 6,
   /** A declaration's `formerly` reaches the catalog. */
   formerProtocols: 6,
