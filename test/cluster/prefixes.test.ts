@@ -60,11 +60,14 @@ soakTest("keys that 0.2.0 has hidden are named until they are taken over", async
   skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
   const { cluster, folder, cli } = await given(RELEASES["0.2.0"]);
   const node = cluster.nodes[0]!;
-  await cli("exec mset carts:a 1 carts:b 1");
+  // Today's command refuses that release.
+  const old = await node.connected();
+  for (const key of ["carts:a", "carts:b"]) await old.set(key, 1);
   expect(await node.admin({ type: "keyspace-create", spec: { name: "carts", shards: 1 } })).toMatchObject({
     ok: true,
   });
-  await cli("exec set carts:a 2");
+  await old.set("carts:a", 2);
+  old.disconnect();
   node.main = MAIN;
   await cluster.killAndRestart([node]);
 

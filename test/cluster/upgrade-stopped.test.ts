@@ -48,7 +48,8 @@ async function oldCluster(version: Version, { skip }: TestContext) {
     const request = { type: "keyspace-create", spec: { name, replication: name, shards: 1 } } as const;
     await expect.poll(() => nodes[0].admin(request)).toMatchObject({ ok: true });
   }
-  if (isFrom("0.4.0", version)) await succeeds(nodes[0], "upgrade", "hold");
+  if (isFrom("0.4.0", version))
+    await expect.poll(() => nodes[0].admin({ type: "upgrade-hold" })).toMatchObject({ ok: true });
   const load = new Load(nodes, protocols);
   onTestFinished(() => load.stop());
   await load.progress();
