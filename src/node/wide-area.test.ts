@@ -1,7 +1,8 @@
 /** Three regions with default options: what a request costs, and how long the loss of a region does. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { extent } from "../../test/extent.ts";
 import { SYSTEM_GROUP } from "../core/ids.ts";
+import { Raft } from "../protocols/raft/raft.ts";
 import { assembleView } from "./report/cluster-view.ts";
 import { diagnose } from "./report/diagnosis.ts";
 import { medianTime, oneWay, WideStory } from "./wide-area.testkit.ts";
@@ -106,8 +107,10 @@ test("idle groups fall asleep between far nodes, and wake without an election", 
   expect(story.terms).toBe(terms);
 });
 
-test("a far cluster that is not upgraded extends no lease, and its health says that views cannot serve", () => {
-  const story = new WideStory(150, ["raft", "primary"], { peerVersion: 4 });
+test("where leases arrive too late, health says that views cannot serve", () => {
+  const margins = vi.spyOn(Raft.prototype, "setLeaseMargin").mockReturnValue(undefined);
+  onTestFinished(() => margins.mockRestore());
+  const story = new WideStory(150, ["raft", "primary"]);
   story.startClients();
   story.pass(5000);
   expect(story.do("n1", "set raft:k v")).toBe("OK");
