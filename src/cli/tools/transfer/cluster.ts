@@ -21,7 +21,10 @@ async function selected(connection: RespConnection, db: number): Promise<RespCon
   const [reply] = db === 0 ? [] : await connection.callAll([["SELECT", db]]);
   if (!(reply instanceof Failure)) return connection;
   connection.close();
-  throw new CliError(`Kvorum refuses database ${db}: ${reply.message}`, "Name the node's plain port for Redis clients, not the one for cluster clients.");
+  throw new CliError(
+    `Kvorum refuses database ${db}: ${reply.message}`,
+    "Name the node's plain port for Redis clients, not the one for cluster clients.",
+  );
 }
 
 /** As `keyspaceOf` needs them. A database that does not exist yet will be like `default`. */
