@@ -33,6 +33,6 @@ export interface MergingStatus {
   readonly root: string;
   /** When this replica last completed an anti-entropy exchange that it started, by holder. */
   readonly exchanges: readonly { readonly node: NodeId; readonly milliseconds: Millis }[];
-  /** The holders with which it has begun and completed one since they were last connected. Absent before 1.2.0. */
-  readonly synced?: readonly NodeId[];
+  /** The holders with which it has begun and completed one since they were last connected. */
+  readonly synced: readonly NodeId[];
 }

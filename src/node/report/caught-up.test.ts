@@ -16,8 +16,6 @@ class Restarts extends Story {
   readonly stays: string;
   readonly first: string;
   readonly second: string;
-  /** Statuses are those of release 1.1.0. */
-  isOld = false;
 
   constructor(replication: Replication, options: Partial<ClusterOptions> = {}) {
     super({ peerVersion: PEER_VERSION, defaultShards: 1, ...options });
@@ -36,8 +34,6 @@ class Restarts extends Story {
     const nodes = this.statusOf(this.cluster.hosts.find(({ node }) => node?.ready)!.name).nodes.map(
       (info) => {
         const status = this.host(info.name).node?.status() ?? null;
-        if (this.isOld)
-          for (const { merging } of status?.replicas ?? []) Reflect.deleteProperty(merging ?? {}, "synced");
         return { info, status, problem: status === null ? "unreachable" : null };
       },
     );
@@ -128,15 +124,12 @@ describe.each(REPLICATIONS)("%s", (replication) => {
     }
   });
 
-  test("an idle cluster is judged at one look, also by the statuses of 1.1.0", async () => {
+  test("an idle cluster is judged at one look", async () => {
     const story = new Restarts(replication);
     story.fill(3);
     story.pass(10_000);
-    for (const isOld of [false, true]) {
-      story.isOld = isOld;
-      for (const name of ["n1", "n2", "n3"])
-        expect(await story.untilAgreed((view) => whyNeeded(view, name) ?? whyBehind(view, name))).toBe(0);
-    }
+    for (const name of ["n1", "n2", "n3"])
+      expect(await story.untilAgreed((view) => whyNeeded(view, name) ?? whyBehind(view, name))).toBe(0);
   });
 });
 

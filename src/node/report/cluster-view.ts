@@ -309,8 +309,7 @@ function sameRoots(replicas: readonly ReplicaStatus[]): boolean | null {
 function mayLack(one: ReplicaReport, source: ReplicaReport): boolean {
   const [own, other] = [one.replica.merging, source.replica.merging];
   if (own === undefined || other === undefined || source.replica.role !== "holder") return false;
-  if (own.root === other.root || (own.synced ?? other.synced) === undefined) return false;
-  return !(own.synced?.includes(source.node) === true || other.synced?.includes(one.node) === true);
+  return own.root !== other.root && !own.synced.includes(source.node) && !other.synced.includes(one.node);
 }
 
 const latest = ({ exchanges }: MergingStatus): number | null =>

@@ -159,7 +159,7 @@ export interface Present<Info = unknown, State = unknown> {
   readonly state: State | undefined;
 }
 
-/** Comes with the first `view` of a list, and whenever one of its ends moves. Gateways of 0.5.0 tell only `hasMore`. */
+/** Comes with the first `view` of a list, and whenever one of its ends moves. */
 export interface ListState {
   readonly type: "list";
   readonly id: number;

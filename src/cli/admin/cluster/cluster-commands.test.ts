@@ -166,6 +166,7 @@ const merging = (state: NodeStatus): NodeStatus => ({
           merging: {
             root: state.id === 2 && replica.shard === 1 ? "00ff" : "00aa",
             exchanges: state.id === 1 ? [] : [{ node: nodeId(1), milliseconds: 7000 }],
+            synced: [nodeId(1), nodeId(2), nodeId(3)],
           },
         }
       : replica,

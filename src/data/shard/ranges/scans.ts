@@ -72,7 +72,7 @@ export type Sizes = readonly [
   keys: readonly Uint8Array[],
   bytes: readonly number[],
   records: readonly number[],
-  ...last: readonly Uint8Array[],
+  last: Uint8Array,
 ];
 
 /**

@@ -33,8 +33,8 @@ interface SizedPage {
   readonly keys: readonly SizedKey[];
   readonly more: boolean;
   readonly expires: boolean;
-  /** Where the next page ends. Nodes before 0.4 do not say. */
-  readonly last: string | undefined;
+  /** Where the next page ends. */
+  readonly last: string;
 }
 
 export function* lastKeys(group: GroupId, { from, to }: Span): BackgroundTask<SizedPage> {
@@ -59,7 +59,7 @@ export function* lastKeys(group: GroupId, { from, to }: Span): BackgroundTask<Si
     bytes: bytes[i]! + records[i]! * (means.get(i) ?? mean),
     records: records[i]!,
   }));
-  return { keys, more: more === 1, expires: expiring === 1, last: last && binaryString(last) };
+  return { keys, more: more === 1, expires: expiring === 1, last: binaryString(last) };
 }
 
 export interface Measurement {

@@ -48,8 +48,6 @@ interface SliceTransfer {
   readonly hasReplies: boolean;
   /** Tells the collections that are copied ahead of the freeze. Null: none are. */
   readonly isLarge: ((key: SizedKey) => boolean) | null;
-  /** The place of a key in the order in which keys move. */
-  readonly placeOf: (key: string) => string;
   /** Where a slice that has this key may begin. */
   readonly startOf: (key: string) => string;
 }
@@ -115,7 +113,6 @@ function transferOf(
     keys: resharding === undefined ? SLICE.keys : RESHARDING_SLICE_KEYS,
     hasReplies: movesIdempotencyKeys(keyspace),
     isLarge: largeCollectionsOf(node, keyspace),
-    placeOf: (key: string): string => (bySlot === true ? slotNameOf(key) + key : key),
     startOf: bySlot === true ? slotNameOf : unitOf,
   };
 }
@@ -212,7 +209,7 @@ function* withFewReplies(
 
 /** Ends before the unit that would make it too large, so that nobody else waits for a large one. */
 function* lastSlice(
-  { source, bytes, keys: most, isLarge, placeOf, startOf }: SliceTransfer,
+  { source, bytes, keys: most, isLarge, startOf }: SliceTransfer,
   span: Span,
 ): BackgroundTask<Slice> {
   const room: Record<keyof typeof SLICE, number> = {
@@ -240,7 +237,7 @@ function* lastSlice(
       if (isLarge === null && (isFull || room.keys === 0)) return downTo(startOf(lowest));
     }
     if (!more) return downTo(span.from);
-    rest = { from: span.from, to: last ?? placeOf(lowest!) };
+    rest = { from: span.from, to: last };
     if (isEmpty(rest)) return downTo(span.from);
   }
 }

@@ -51,7 +51,7 @@ export function* survey(
       }
       found.keys += page.keys.length;
       more = page.more;
-      to = page.last!;
+      to = page.last;
     }
   }
   return found;

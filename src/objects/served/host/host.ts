@@ -288,7 +288,6 @@ export class ServerHost implements HostServices {
     const live = this.#objects.get(name);
     const work = live?.loaded?.schedule?.work.all.size ?? 0;
     let state: string | undefined;
-    // A server up to 1.2.0 sends a moved object back unless it gets this very state.
     if (reason === "moved") state = MOVED;
     else if (reason === "drained" && this.isFinishing && work > 0) state = DRAINED_WITH_WORK;
     const forget = (): string | undefined => {
