@@ -487,6 +487,16 @@ describe("over http alone", () => {
       expect([await room.call.say("once"), room.view, losses.length]).toEqual([1, ["once"], 1]);
     }));
 
+  test("a page connects although a proxy has emptied its first request", () =>
+    on("http", async ({ apps, open }) => {
+      const { fetch } = new Network(apps).optionsFor("http");
+      let requests = 0;
+      const { room } = await open("bob", {
+        fetch: (url, init) => fetch!(url, requests++ === 0 ? { ...init, body: "" } : init),
+      });
+      expect(await room.call.say("here")).toBe(1);
+    }));
+
   test("a request that is malformed, names no connection or skips frames changes nothing", () =>
     on("http", async ({ network, apps, room, losses }) => {
       const known = lastRequestOf(network);

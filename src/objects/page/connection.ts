@@ -7,6 +7,7 @@
  * ```
  */
 import type { LiveStatus } from "../../client/watch/status.ts";
+import { NDJSON } from "../protocol/http.ts";
 import {
   type GatewayMessage,
   type PageMessage,
@@ -187,7 +188,7 @@ export class GatewayLink {
         onMessage: ifCurrent((part: string) => this.#onFrame(parts.add(part))),
         onClose: ifCurrent((cause: unknown) => {
           if (cause instanceof PageError) return this.#retry(cause);
-          const advice = ' Check the address and its `origins`. A fetch handler needs transport: "http".';
+          const advice = ` Check the address, its \`origins\`, and that proxies pass ${NDJSON}. A fetch handler needs transport: "http".`;
           this.#lose(`The gateway at ${url} cannot be reached.${this.welcome ? "" : advice}`, cause);
         }),
       });

@@ -85,7 +85,7 @@ export async function examine(
 
   const [head = "", ...frames] = text.split("\n");
   const request = parseRequestHead(head);
-  if (request === null) return refuse(400, failure("bad-request", "The first line is malformed."));
+  if (request === null) return refuse(400, REFUSED_ON_THE_WAY, true);
   // A gateway that takes no new pages still serves those that it has, and passes on the requests of others.
   if (refusal !== null && (request.home === undefined || connections.status.state === "closed"))
     return refuse(503, refusal);
