@@ -1,5 +1,6 @@
 /** "Stop all nodes, and start the new version", with processes of each release, which are killed while clients write. */
 import { expect, onTestFailed, onTestFinished, test, type TestContext } from "vitest";
+import type { AdminRequest } from "../../src/api/admin.ts";
 import { fakeProcess } from "../../src/cli/shared/context.testkit.ts";
 import { REPLICATIONS } from "../../src/core/replication/replications.ts";
 import { PEER_VERSION } from "../../src/core/world.ts";
@@ -44,12 +45,11 @@ async function oldCluster(version: Version, { skip }: TestContext) {
   start(old, ...nodes);
   await cluster.untilReady();
   const protocols = isFrom("0.2.0", version) ? REPLICATIONS : (["raft", "gossip", "quorum"] as const);
-  for (const name of protocols) {
-    const request = { type: "keyspace-create", spec: { name, replication: name, shards: 1 } } as const;
-    await expect.poll(() => nodes[0].admin(request)).toMatchObject({ ok: true });
-  }
-  if (isFrom("0.4.0", version))
-    await expect.poll(() => nodes[0].admin({ type: "upgrade-hold" })).toMatchObject({ ok: true });
+  const perform = (request: AdminRequest): Promise<void> =>
+    expect.poll(() => nodes[0].admin(request)).toMatchObject({ ok: true });
+  for (const name of protocols)
+    await perform({ type: "keyspace-create", spec: { name, replication: name, shards: 1 } });
+  if (isFrom("0.4.0", version)) await perform({ type: "upgrade-hold" });
   const load = new Load(nodes, protocols);
   onTestFinished(() => load.stop());
   await load.progress();
@@ -76,7 +76,7 @@ async function expectRefusals(node: TestNode, reason: RegExp): Promise<void> {
   await status.run("status", "--url", urlOf(node));
   const text = (status.out() + status.err()).replaceAll(/\s+/g, " ");
   expect(text).toMatch(reason);
-  expect(text).not.toContain("firewalls");
+  expect(text).not.toMatch(/firewalls|is unreachable/);
 }
 
 const ALL = Object.keys(RELEASES) as Version[];

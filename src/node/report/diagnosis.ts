@@ -84,8 +84,9 @@ export function diagnose(
       problems: [removedNode(removed)],
       notes: [],
     };
+  const pending = pendingUpgrades(statuses);
   const found = [
-    ...pendingUpgrades(statuses),
+    ...pending,
     ...unservedShards(view),
     ...cutOffShards(view),
     ...etcdProblems(view, statuses),
@@ -95,7 +96,8 @@ export function diagnose(
     ...lastingHandovers(statuses),
     ...unfinishedRestores(statuses),
     ...stoppedCopies(statuses, true).map(({ code, text, advice }) => warning(code, text, advice)),
-    ...missingNodes(view),
+    // A pending upgrade names the missing members itself, and knows which of them are only too old.
+    ...(pending.length > 0 ? [] : missingNodes(view)),
     ...Array.from(new Stoppages(view).warnings(outagesOf(view)), (words) => warning(...words)),
     ...brokenLinks(view),
     ...[...reducedViews(view, outagesOf(view)), ...redundancyFindings(view)].map(({ code, text, advice }) =>

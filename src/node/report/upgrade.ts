@@ -26,7 +26,9 @@ export function upgradeText({
     case "held": {
       const except =
         committed.length === 0 ? "" : ` (${listOf(committed)} only with an empty data directory)`;
-      return `${upgrade} is held: nodes can go back${except}, and new features wait.${missing}`;
+      const end =
+        clusterVersion < OLDEST_PEER_VERSION ? " The first node of 2.0.0 or later makes it final." : "";
+      return `${upgrade} is held: nodes can go back${except}, and new features wait.${end}${missing}`;
     }
     case "finishing":
       return `${upgrade} is finishing.${missing}`;
