@@ -36,8 +36,11 @@ test.each(
 
 test.each([
   [/^1 .*line 4: entry 2 does not fit: its content/, EXPORT.replace(":7}", ":9}")],
-  [/^2 .*line 2: is not UTF-8/, Buffer.from(EXPORT.replace("paid", "p\xe1id"), "latin1")],
-  [/^2 .*line 1: .*save it as UTF-8/, Buffer.from(`\ufeff${EXPORT}`, "utf16le")],
+  [
+    /^1 .*line 2 is not UTF-8 text. The file was changed/,
+    Buffer.from(EXPORT.replace("paid", "p\xe1id"), "latin1"),
+  ],
+  [/^1 .*line 1 .*save a copy of it as UTF-8/, Buffer.from(`\ufeff${EXPORT}`, "utf16le")],
   [/^1 .*line 3: entry 1 does not fit: entry 2 stands/, LINES.toSpliced(2, 1).join("\r")],
   [/^1 .*entry 2 does not fit: it is missing/, LINES.slice(0, 3).join("\n")],
   [/^1 .*line 4: entry 2 .* not a complete JSON/, EXPORT.slice(0, -9)],

@@ -1,6 +1,7 @@
 /** `kvorum ledger verify`: of a file, of a ledger in a cluster, or of one against the other. */
 import { headText, type LedgerHead } from "../../../api/types/ledger/verify.ts";
 import { plural } from "../../../core/text/plural.ts";
+import { TextError } from "../../../core/text/text.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError } from "../../shared/failure.ts";
 import { inputName, textPieces } from "../../shared/input/text-stream.ts";
@@ -21,8 +22,22 @@ interface Request {
 export const entriesText = (count: number): string =>
   plural(count, "entry").replace(/^\d+/, count.toLocaleString("en-US"));
 
+/** Exports are written as UTF-8, so other bytes get a verdict. Saving the file anew could destroy evidence. */
+async function* piecesOf(file: string, { stdin }: CliContext): AsyncGenerator<string, void, undefined> {
+  try {
+    yield* textPieces(file, stdin);
+  } catch (error) {
+    if (!(error instanceof CliError && error.cause instanceof TextError)) throw error;
+    throw new DoesNotFit(
+      `${inputName(file)}: line ${error.cause.line} is not UTF-8 text. The file was changed, ` +
+        "or saved in another encoding: then save a copy of it as UTF-8",
+      null,
+    );
+  }
+}
+
 export async function verify({ ledger, file, trusted, json }: Request, context: CliContext): Promise<void> {
-  const { stdin, stdout, style } = context;
+  const { stdout, style } = context;
   let replicas: ReplicaReport[] = [];
   const tell = (verdict: object, ...lines: string[]): void => {
     const text = json ? [JSON.stringify({ ...verdict, replicas })] : [...replicas.map(replicaText), ...lines];
@@ -32,7 +47,7 @@ export async function verify({ ledger, file, trusted, json }: Request, context: 
     const saved =
       file === undefined
         ? undefined
-        : await openChecked(inputName(file), objectsIn(textPieces(file, stdin)), ledger ? [] : trusted);
+        : await openChecked(inputName(file), objectsIn(piecesOf(file, context)), ledger ? [] : trusted);
     let head: LedgerHead;
     let what: string;
     if (ledger === undefined) {
