@@ -62,11 +62,15 @@ export function floorWaitOf(others: readonly CatalogNode[], links: Links, waited
   const tooOld = absent.filter(({ id }) => links.speaksOtherVersions(id));
   const down = absent.filter((node) => !tooOld.includes(node));
   const names = (nodes: readonly CatalogNode[]): string => nodes.map(({ name }) => name).join(", ");
+  // Members can only be removed by a majority.
+  const forGone =
+    2 * down.length < others.length + 1
+      ? "run `kvorum node remove NAME` for a node that is gone for good"
+      : "see `kvorum recover --help` if the majority is gone for good";
   const obstacles = [
     tooOld.length > 0 &&
       `Older than 1.3.0: ${names(tooOld)}. Stop all nodes and start the new version on each, or put the old version back on this node and upgrade through 1.4.0 first`,
-    down.length > 0 &&
-      `Down: ${names(down)}. Start the new version there, or run \`kvorum node remove NAME\` for a node that is gone for good`,
+    down.length > 0 && `Down: ${names(down)}. Start the new version there, or ${forGone}`,
   ].filter((each) => each !== false);
   return {
     reason: [

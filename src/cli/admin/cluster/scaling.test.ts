@@ -123,11 +123,11 @@ describe("--dry-run", () => {
     expect(out).toContain(NO_ZONES.text);
   });
 
-  it("sends nothing to a cluster with older nodes, which might carry it out", async () => {
+  it("sends nothing to a node that cannot plan", async () => {
     const { url, nodes } = await cluster();
     const { run, err } = fakeProcess();
     expect(await run("node", "remove", "n3", "--dry-run", "--url", url)).toBe(1);
-    expect(err()).toContain("needs all nodes upgraded");
+    expect(err()).toContain("n1 cannot plan yet");
     expect(nodes[0]!.adminRequests).toEqual([]);
   });
 });

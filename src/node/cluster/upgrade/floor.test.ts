@@ -105,7 +105,7 @@ test("a node that starts alone refuses its merging keyspaces too", () => {
   const story = new OldStory();
   story.upgrade(["n1"]);
   story.pass(12_000);
-  expect(story.do("n1", "set gossip:k w")).toMatch(/^UPGRADEPENDING .*Down: n2, n3\./);
+  expect(story.do("n1", "set gossip:k w")).toMatch(/^UPGRADEPENDING .*Down: n2, n3\. .*kvorum recover/);
   expect(story.statusOf("n1").waiting?.reason).toContain("Down: n2, n3");
 });
 
