@@ -37,7 +37,9 @@ describe.each<[string, (bytes: Buffer) => Promise<string>]>([
     ["UTF-16 that was appended to UTF-8", Buffer.concat([Buffer.from("one\n"), utf16("two\n")]), 2],
     ["UTF-32", Buffer.from(Uint32Array.of(0x61, 0x62).buffer), 1],
   ])("in %s is refused with its line", async (_encoding, bytes, line) => {
-    await expect(decode(bytes)).rejects.toThrow(new TextError(line, "is not UTF-8 text; save it as UTF-8"));
+    await expect(decode(bytes)).rejects.toThrow(
+      new TextError(line, "is not UTF-8 text; save it as UTF-8, without zero bytes"),
+    );
   });
 });
 

@@ -15,7 +15,8 @@ export class TextError extends Error {
   }
 }
 
-const notUtf8 = (line: number): TextError => new TextError(line, "is not UTF-8 text; save it as UTF-8");
+const notUtf8 = (line: number): TextError =>
+  new TextError(line, "is not UTF-8 text; save it as UTF-8, without zero bytes");
 
 const NEWLINE = 0x0a;
 
