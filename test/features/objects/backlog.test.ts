@@ -64,7 +64,7 @@ test.each([1, 7, 1000])(
       for (; cursor !== null; pages++) {
         const page = await candidates(keys, Date.now(), 10, cursor);
         ({ cursor } = page);
-        expect(cursor ?? "0").toMatch(CURSOR);
+        expect(cursor === null || CURSOR.test(cursor)).toBe(true);
         for (const name of page.names) seen.add(name);
         // Listed work ends, new entries come before the cursor, and an overdue timer fails.
         if (pages % 3 === 2) for (const name of seen) await index.remove(ALARMS_KEY, `b:${name}`);
