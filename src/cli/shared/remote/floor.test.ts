@@ -74,7 +74,13 @@ test.each<[string, Partial<NodeStatus>, string]>([
 ])("below the floor, only commands for the upgrade work in a cluster that %s", async (_, change, step) => {
   const { cli } = await clusterWith({ ...change, upgrade: upgrade(11) });
   hurry();
-  for (const line of ["keyspace list", "user list", "restore nowhere"])
+  for (const line of [
+    "keyspace list",
+    "user list",
+    "restore nowhere",
+    "node ok-to-stop n2",
+    "node restart --rolling",
+  ])
     expect(await cli(line)).toMatch(new RegExp(`^1 error: upgrade-pending[^]*${step}`));
   expect(await cli("upgrade status")).toMatch(/^0 The upgrade from cluster version 11 to 12/);
   expect(await cli("node list")).toMatch(/^0 NODE/);

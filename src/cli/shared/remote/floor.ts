@@ -12,8 +12,13 @@ const WAIT_MS = 5000;
 /** With these, an operator sees what the upgrade waits for, and removes that. */
 const FOR_UPGRADES = ["status", "doctor", "upgrade", "members", "node", "quarantine", "certs"];
 
+/** These would approve of the restart that ends a hold for good. */
+const FOR_RESTARTS = ["ok-to-stop", "restart"];
+
 export const helpsToUpgrade = (command: Command): boolean =>
-  command.parent?.parent ? helpsToUpgrade(command.parent) : FOR_UPGRADES.includes(command.name());
+  command.parent?.parent
+    ? !FOR_RESTARTS.includes(command.name()) && helpsToUpgrade(command.parent)
+    : FOR_UPGRADES.includes(command.name());
 
 /** Such a node lacks routes and fields that the commands rely on. Before 0.4.0, it has no `upgrade`. */
 export function refuseOldRelease(status: NodeStatus): NodeStatus {
