@@ -88,9 +88,10 @@ export class Load {
 }
 
 export const logOf = (node: TestNode): string => readFileSync(`${node.directory}.log`, "utf8");
-/** Without the notes on recent starts, which earlier releases ignore. */
+/** Earlier releases ignore the notes on recent starts, and a node makes its ballast once it has run for a minute. */
+const INCIDENTAL_FILES = ["starts.json", "running", "ballast"];
 export const filesOf = (node: TestNode): string[] =>
-  readdirSync(node.directory).filter((file) => file !== "starts.json" && file !== "running");
+  readdirSync(node.directory).filter((file) => !INCIDENTAL_FILES.includes(file));
 export const urlOf = (node: TestNode): string => `http://127.0.0.1:${node.ports.http}`;
 
 /**
