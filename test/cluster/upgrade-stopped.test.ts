@@ -60,6 +60,8 @@ async function oldCluster(version: Version, { skip }: TestContext) {
 
 async function expectRefusals(node: TestNode, reason: RegExp): Promise<void> {
   await answers(node, ["set", "gossip:k", "v"], new RegExp(`UPGRADEPENDING .*${reason.source}`));
+  // A running client of 1.4.0 tries again only after LOADING.
+  await answers(node, ["kvorum", "attach", "1"], /LOADING UPGRADEPENDING /);
   const message = expect.stringMatching(reason);
   const read = await fetch(`${urlOf(node)}/v1/keyspaces/raft/keys/k`);
   expect(await read.json()).toMatchObject({ error: { code: "upgrade-pending", message } });

@@ -14,7 +14,6 @@ export const CLOSE_CODES = {
   "bad-request": 4400,
   unauthenticated: 4401,
   forbidden: 4403,
-  "upgrade-pending": 4409,
   throttled: 4429,
   unreachable: 4503,
 } as const;

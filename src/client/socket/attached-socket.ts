@@ -13,6 +13,8 @@ import { tlsProblem } from "../../core/text/tls-problems.ts";
 import type { Channel, ChannelOwner, Dial, LinkError, SocketAddress } from "./channel.ts";
 import type { TlsOptions } from "./tls-options.ts";
 
+const UPGRADE_PENDING = "-LOADING UPGRADEPENDING ";
+
 export interface Login {
   readonly user?: string;
   readonly password?: string;
@@ -106,8 +108,9 @@ class AttachedSocket implements Channel {
     const [prefix] = line.slice(1).split(" ");
     if (prefix === "WRONGPASS" || prefix === "NOAUTH" || prefix === "NOPERM") {
       this.#lose("unauthenticated", line.slice(1));
-    } else if (prefix === "LOADING") this.#lose("unreachable", "the node is starting");
-    else if (prefix === "UPGRADEPENDING") this.#lose("upgrade-pending", line.slice(prefix.length + 2));
+    } else if (line.startsWith(UPGRADE_PENDING))
+      this.#lose("upgrade-pending", line.slice(UPGRADE_PENDING.length));
+    else if (prefix === "LOADING") this.#lose("unreachable", "the node is starting");
     else if (command === "AUTH") this.#lose("throttled", line.slice(1));
     else this.#lose("bad-request", `it refused the connection: ${line.slice(1)}`);
   }

@@ -52,10 +52,8 @@ function reshardedTo({ table, running }: Readonly<NodeState>, group: GroupId): n
 
 function refusesWatches(state: Readonly<NodeState>): WatchRefusal | null {
   if (state.closing) return { error: "closing", detail: "" };
-  if (state.floorWait !== null) {
-    const [error, detail] = floorRefusal(state.floorWait);
-    return { error, detail };
-  }
+  // Watchers resume after no-leader, however long the upgrade takes.
+  if (state.floorWait !== null) return { error: "no-leader", detail: floorRefusal(state.floorWait)[1] };
   if (state.running !== null && state.catalogCurrent) return null;
   return { error: "no-leader", detail: `The node is starting: waiting for ${state.waiting?.reason}.` };
 }

@@ -98,7 +98,7 @@ export function serveWebClients(
     socket.pause();
     const principal = await admit(request, address);
     if (node.upgradePending instanceof Failure)
-      throw new Refusal("upgrade-pending", "The node waits for an upgrade: `kvorum status` names the step.");
+      throw new Refusal("unreachable", "the node waits for an upgrade, and `kvorum status` names the step");
     const quota = security.quotaOf(principal);
     if ((await quota?.logIn(request.socket)) === false) throw new Refusal("throttled", TOO_MANY_CONNECTIONS);
     if (socket.readyState !== socket.OPEN) return;

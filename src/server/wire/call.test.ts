@@ -33,6 +33,13 @@ function send(
 const command = (...words: [string, ...string[]]): Operation => ({ kind: "command", ...call(...words) });
 const codeOf = (reply: Reply): unknown => (reply instanceof Failure ? reply.code : reply);
 
+test("a node that waits for an upgrade refuses calls with an error that clients retry", async () => {
+  const upgradePending = new Failure("UPGRADEPENDING Down: n3.", "upgrade-pending");
+  const node = Object.assign(new FakeNode(), { upgradePending });
+  const reply = await send(node, node.groupOf("a"), command("set", "a", "1"));
+  expect(reply).toMatchObject({ code: "no-leader", message: upgradePending.message });
+});
+
 test("a call is run with its options, and its reply comes back whole", async () => {
   const node = new FakeNode();
   const group = node.groupOf("a");

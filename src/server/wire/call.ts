@@ -1,4 +1,5 @@
 /** Authorizes and runs one request of the typed client. */
+import { Failure } from "../../core/reply.ts";
 import type { KvorumNode, ReplyCallback } from "../../node/api.ts";
 import {
   type ClientRequest,
@@ -17,6 +18,9 @@ export function runCall(
   request: ClientRequest,
   done: ReplyCallback,
 ): void {
+  // To a program that is already running, a pending upgrade is an outage: another code would end its workers.
+  const pending = node.upgradePending ?? null;
+  if (pending !== null) return done(new Failure(pending.message, "no-leader"), null);
   const refusal =
     refuseArity(request) ??
     operationRefusal(request.operation, request.group, access, node) ??

@@ -104,9 +104,9 @@ export const KVORUM = container(
         if (integer(args[0]) !== WIRE_VERSION)
           return new Failure(`ERR this node speaks version ${WIRE_VERSION} of the typed client's protocol`);
         if (session.replyMode !== "on") return new Failure("ERR ATTACH needs replies (CLIENT REPLY ON)");
-        // An attached client would wait for its topology, and never hear why.
+        // An attached client would wait for its topology, and never hear why. After LOADING, running programs try again.
         const refusal = session.server.node.upgradePending ?? null;
-        if (refusal !== null) return refusal;
+        if (refusal !== null) return new Failure(`LOADING ${refusal.message}`);
         session.attach();
         return OK;
       },
