@@ -7,8 +7,9 @@ import type { TimerHandle } from "../../../core/world.ts";
 import type { Overlap } from "../../state/calls/overlap.ts";
 import type { Scope } from "../../state/calls/scope.ts";
 import { recordOf, refusal } from "../../state/errors.ts";
-import type { StreamingObject } from "../streams/streaming-object.ts";
+import type { StreamingActivation } from "../streams/streaming-object.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
+import type { Generators } from "../streams/generators.ts";
 import { WritingSource } from "../streams/sources.ts";
 import type { TableDraft } from "../tables/draft.ts";
 import type { Work } from "../schedule/work-table.ts";
@@ -38,7 +39,7 @@ export class WorkAttempt extends WritingSource {
   override readonly delaysMethods = false;
   /** While it shares the call of a method that awaits. */
   overlap: Overlap | null = null;
-  readonly #loaded: LoadedState;
+  readonly #activation: StreamingActivation;
   readonly #state: LoadedState["state"];
   readonly #listener: Listener;
   /** They wait for the end of that call. */
@@ -46,11 +47,11 @@ export class WorkAttempt extends WritingSource {
   #timer: TimerHandle | null = null;
   #steppedAt: Millis = 0;
 
-  constructor(object: StreamingObject, loaded: LoadedState, work: Work, listener: Listener) {
+  constructor(activation: StreamingActivation, work: Work, listener: Listener) {
     const call = { ...work, id: causeOf(work), attempt: work.attempts };
-    super(object, call, (error) => this.#end({ kind: "threw", error }));
-    this.#loaded = loaded;
-    this.#state = loaded.state;
+    super(activation.object, call, (error) => this.#end({ kind: "threw", error }));
+    this.#activation = activation;
+    this.#state = activation.loaded.state;
     this.#listener = listener;
   }
 
@@ -109,7 +110,7 @@ export class WorkAttempt extends WritingSource {
 
   /** While its state lives on, it ends between two turns, so that its last changes do not commit without its end. */
   override interrupt(why: string): void {
-    if (this.object.loaded !== this.#loaded || this.#loaded.state !== this.#state) return this.abandon(why);
+    if (this.#activation.isClosed || this.#activation.loaded.state !== this.#state) return this.abandon(why);
     this.object.host.caller.driver.defer(() =>
       this.isJoined ? this.#waiting.push(() => this.interrupt(why)) : this.abandon(why),
     );
@@ -141,8 +142,8 @@ export class WorkAttempt extends WritingSource {
     return this.overlap !== null || this.begin();
   }
 
-  protected override openTables(draft: TableDraft): void {
-    super.openTables(draft);
+  protected override openTables(draft: TableDraft, generators: Generators): void {
+    super.openTables(draft, generators);
     draft.onIndexWait = () => {
       if (this.hasEnded || this.isCancelled) throw aborted("The background work has ended.");
       this.#onProgress();

@@ -8,7 +8,7 @@ import type { Applied } from "../../state/calls/applied.ts";
 import type { Overlap } from "../../state/calls/overlap.ts";
 import { recordOf } from "../../state/errors.ts";
 import type { Committed } from "../../state/graph.ts";
-import type { StreamingObject } from "../streams/streaming-object.ts";
+import type { StreamingActivation, StreamingObject } from "../streams/streaming-object.ts";
 import type { Run } from "../owner/run.ts";
 import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -22,7 +22,7 @@ const PAUSES: Backoff = { base: 500, cap: 60_000 };
 const HARMLESS_AFTER_MS = 5_000;
 const UNCHANGED: Committed = { patch: null, undo: () => undefined };
 
-/** Work that this owner has taken up. It outlasts a reload of the object. */
+/** Work that this owner has taken up. */
 interface Entry {
   readonly method: string;
   /** Set from when its next try is planned until that has ended. */
@@ -33,18 +33,33 @@ interface Entry {
   triedAt: Millis;
 }
 
+/** What an owner remembers of its object's work from one load to the next. */
+export interface WorkMemory {
+  readonly entries: Map<string, Entry>;
+  /** The attempts whose triggers have failed a commit. Their work is removed once the object is loaded again. */
+  readonly failed: Set<string>;
+}
+
+export type WorkingObject = StreamingObject & { workMemory: WorkMemory | null };
+
 export class BackgroundRunner {
   /** Whether work waits for the ending of earlier work, so that each commit has to reconcile. */
   awaitsEnding = false;
+  readonly #activation: StreamingActivation;
   readonly #object: StreamingObject;
-  readonly #entries = new Map<string, Entry>();
-  /** The attempts whose triggers have failed a commit. Their work is removed once the object is loaded again. */
-  readonly #failed = new Set<string>();
+  readonly #loaded: LoadedState;
+  readonly #entries: WorkMemory["entries"];
+  readonly #failed: WorkMemory["failed"];
   #unpin: (() => void) | null = null;
   #overlap: Overlap | null = null;
 
-  constructor(object: StreamingObject) {
-    this.#object = object;
+  constructor(activation: StreamingActivation & { readonly object: WorkingObject }) {
+    const { entries, failed } = (activation.object.workMemory ??= { entries: new Map(), failed: new Set() });
+    this.#activation = activation;
+    this.#object = activation.object;
+    this.#loaded = activation.loaded;
+    this.#entries = entries;
+    this.#failed = failed;
   }
 
   get #attempts(): WorkAttempt[] {
@@ -57,12 +72,12 @@ export class BackgroundRunner {
   }
 
   /** Cancels what is no longer stored, and plans a try of what is not running. */
-  reconcile(loaded: LoadedState): void {
-    const { schedule } = loaded;
+  reconcile(): void {
+    const { schedule } = this.#loaded;
     const { host, name } = this.#object;
     const stored = schedule?.work.all ?? new Map<string, Work>();
     if (schedule !== null) schedule.work.hasChanged = false;
-    const stopping = this.#awaitingEnding(loaded);
+    const stopping = this.#awaitingEnding(this.#loaded);
     this.awaitsEnding = stopping.size > 0;
     for (const [id, { timer, attempt, method }] of this.#entries) {
       if (stored.has(id)) continue;
@@ -84,7 +99,7 @@ export class BackgroundRunner {
     return new Set(ended?.filter((method) => !independent.includes(method)));
   }
 
-  onUnloaded(why: string): void {
+  close(why: string): void {
     this.#overlap = null;
     for (const entry of this.#entries.values()) {
       entry.attempt?.abandon(why);
@@ -95,13 +110,13 @@ export class BackgroundRunner {
   }
 
   /** The task stays open until the attempt has ended, so that the crash guard and the metrics cover all of it. */
-  start(task: TimerTask, loaded: LoadedState): void {
+  start(task: TimerTask): void {
     const { host, name, queue } = this.#object;
-    const table = loaded.schedule!.work;
+    const table = this.#loaded.schedule!.work;
     const stored = table.all.get(task.timer.id)!;
     const entry = this.#entryOf(stored);
     // Either may have come about while the task waited.
-    if (host.isFinishing || this.#awaitingEnding(loaded).has(stored.method)) {
+    if (host.isFinishing || this.#awaitingEnding(this.#loaded).has(stored.method)) {
       entry.timer?.cancel();
       entry.timer = null;
       return queue.settle(task, AGAIN);
@@ -110,17 +125,17 @@ export class BackgroundRunner {
     entry.tries = now - entry.triedAt > 2 * PAUSES.cap ? 1 : entry.tries + 1;
     entry.triedAt = now;
     entry.timer?.cancel();
-    if (this.#failed.delete(causeOf(stored))) return this.#onEnded(task, stored, loaded, { kind: "trigger" });
+    if (this.#failed.delete(causeOf(stored))) return this.#onEnded(task, stored, { kind: "trigger" });
     if (task.verdict !== null || !host.definition.isStream(stored.method)) {
       this.#report(stored, `waits for a server that can run it. ${task.verdict?.message ?? ""}`);
       const reason = task.verdict?.message ?? `The running class has no generator ${stored.method}().`;
-      this.#object.scheduleRunner.onWaiting(task, { cause: "release", reason });
+      this.#activation.scheduleRunner.onWaiting(task, { cause: "release", reason });
       queue.settle(task, AGAIN);
       entry.timer = null;
       return this.#plan(stored);
     }
     const work = { ...stored, attempts: stored.attempts + 1 };
-    const attempt = (entry.attempt = new WorkAttempt(this.#object, loaded, work, {
+    const attempt = (entry.attempt = new WorkAttempt(this.#activation, work, {
       onProgress: () => {
         if (host.caller.driver.clock.now() - now >= HARMLESS_AFTER_MS) this.#object.crashes.clear(task);
       },
@@ -129,12 +144,12 @@ export class BackgroundRunner {
           work,
           `is cancelled, since it yielded nothing within streamTimeout (${host.streams.timeout} ms).`,
         );
-        this.#remove(work, loaded, { outcome: "timed-out" });
+        this.#remove(work, { outcome: "timed-out" });
       },
-      onEnded: (end) => this.#onEnded(task, work, loaded, end),
+      onEnded: (end) => this.#onEnded(task, work, end),
     }));
     table.set(work);
-    this.#commit(loaded, UNCHANGED);
+    this.#commit(UNCHANGED);
     this.#object.guard(() => host.telemetry.run(task, name, work.method, () => attempt.run()));
   }
 
@@ -157,10 +172,10 @@ export class BackgroundRunner {
   }
 
   /** A method has begun to await. */
-  share({ state }: LoadedState, run: Run): void {
+  share(run: Run): void {
     const attempts = this.#attempts.filter(({ scope }) => scope !== null);
     if (attempts.length === 0) return;
-    this.#overlap = state.graph.share(new Set(attempts.map(({ scope }) => scope!)));
+    this.#overlap = this.#loaded.state.graph.share(new Set(attempts.map(({ scope }) => scope!)));
     for (const attempt of attempts) {
       attempt.overlap = this.#overlap;
       if (attempt.tableDraft !== null) attempt.tableDraft.shared = run.tableDraft;
@@ -168,7 +183,7 @@ export class BackgroundRunner {
   }
 
   /** Has a method's call end by `finish`, in one commit with all that the attempts have done meanwhile. */
-  endCall(loaded: LoadedState, finish: () => Applied): void {
+  endCall(finish: () => Applied): void {
     const overlap = this.#overlap;
     if (overlap === null) return void finish();
     this.#overlap = null;
@@ -180,40 +195,41 @@ export class BackgroundRunner {
       overlap.users.add(scope!);
       overlap.isRolledBack = overlap.isDependent = true;
     }
-    if (overlap.isRolledBack) this.#redo(overlap, loaded);
+    if (overlap.isRolledBack) this.#redo(overlap);
     for (const attempt of this.#attempts) attempt.onCallEnded(ok);
   }
 
-  #redo(overlap: Overlap, loaded: LoadedState): void {
+  #redo(overlap: Overlap): void {
     const users = this.#attempts.filter(({ scope }) => overlap.users.has(scope!));
     if (overlap.isDependent)
       for (const attempt of users) attempt.abandon("it used a change of a call that then failed");
     else if (overlap.changes.length > 0)
       try {
-        this.#commit(loaded, loaded.state.graph.redo(overlap));
+        this.#commit(this.#loaded.state.graph.redo(overlap));
       } catch (error) {
         for (const attempt of users) attempt.fail(error);
       }
   }
 
   /** `trigger`: one has failed on the changes of an earlier attempt, and that was reported. */
-  #onEnded(task: TimerTask, work: Work, loaded: LoadedState, end: AttemptEnd | { kind: "trigger" }): void {
+  #onEnded(task: TimerTask, work: Work, end: AttemptEnd | { kind: "trigger" }): void {
     const object = this.#object;
     const entry = this.#entries.get(work.id)!;
     entry.attempt = entry.timer = null;
     if (end.kind === "threw") {
       object.host.report(end.error, object.name, work.method);
       if (task.measurement !== undefined) task.measurement.error = recordOf(end.error);
-      this.#remove(work, loaded, { outcome: "threw", error: recordOf(end.error).message });
-    } else if (end.kind === "returned") this.#remove(work, loaded, { outcome: "returned" });
+      this.#remove(work, { outcome: "threw", error: recordOf(end.error).message });
+    } else if (end.kind === "returned") this.#remove(work, { outcome: "returned" });
     else if (end.kind === "trigger")
-      this.#remove(work, loaded, { outcome: "threw", error: "A trigger has failed on its changes." });
-    else if (entry.tries > 1 && loaded.schedule!.work.all.has(work.id))
+      this.#remove(work, { outcome: "threw", error: "A trigger has failed on its changes." });
+    else if (entry.tries > 1 && this.#loaded.schedule!.work.all.has(work.id))
       this.#report(work, `begins again, because ${end.why}.`);
     // Settled before a failed commit has the object loaded again, whose next try has the same id.
-    if (loaded.schedule!.work.all.has(work.id) || object.loaded !== loaded) object.queue.settle(task, AGAIN);
+    if (this.#loaded.schedule!.work.all.has(work.id) || this.#activation.isClosed)
+      object.queue.settle(task, AGAIN);
     else void object.commitQueue.committed().then((is) => object.queue.settle(task, is ? null : AGAIN));
-    if (object.loaded === loaded) this.reconcile(loaded);
+    if (!this.#activation.isClosed) this.reconcile();
   }
 
   #plan(work: Work): void {
@@ -242,17 +258,17 @@ export class BackgroundRunner {
     return entry;
   }
 
-  #remove({ id }: Work, loaded: LoadedState, outcome: Outcome): void {
-    if (!loaded.schedule!.work.all.has(id)) return;
-    endWork(this.#object.host, loaded.schedule!, id, outcome);
-    this.#commit(loaded, UNCHANGED);
+  #remove({ id }: Work, outcome: Outcome): void {
+    if (!this.#loaded.schedule!.work.all.has(id)) return;
+    endWork(this.#object.host, this.#loaded.schedule!, id, outcome);
+    this.#commit(UNCHANGED);
   }
 
   /** Commits these changes of the state, and those of the schedule. */
-  #commit(loaded: LoadedState, { patch, undo }: Committed): void {
-    const { host, runner, scheduleRunner } = this.#object;
+  #commit({ patch, undo }: Committed): void {
+    const { host, runner } = this.#object;
     const task = stepTask(host);
-    runner.finish(task, scheduleRunner.beginGenerator(task.id, loaded), loaded, {
+    runner.finish(task, this.#activation.scheduleRunner.beginGenerator(task.id), this.#activation, {
       ok: true,
       result: "",
       patch,

@@ -2,7 +2,7 @@
 import { AGAIN, type Answer } from "../../../api/objects/messages.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
-import type { OwnedObject } from "../owner/owned-object.ts";
+import type { OwnedActivation, OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import {
@@ -42,10 +42,11 @@ interface Entry {
   readonly position: number;
 }
 
-export type FollowedObject = OwnedObject & { followers: Followers | null };
+type FollowedActivation = OwnedActivation & { followers: Followers | null };
 
 export class Followers {
-  readonly #object: FollowedObject;
+  readonly #activation: FollowedActivation;
+  readonly #object: OwnedObject;
   readonly #loaded: LoadedState;
   readonly #unpin: () => void;
   /** The last ones may be uncommitted. */
@@ -58,7 +59,9 @@ export class Followers {
   #answeredAt: Millis = -Infinity;
   #timer: TimerHandle;
 
-  constructor(object: FollowedObject, loaded: LoadedState) {
+  constructor(activation: FollowedActivation) {
+    const { object, loaded } = activation;
+    this.#activation = activation;
     this.#object = object;
     this.#loaded = loaded;
     this.#mark = markOf(loaded.state);
@@ -124,7 +127,7 @@ export class Followers {
   }
 
   close(): void {
-    this.#object.followers = null;
+    this.#activation.followers = null;
     this.#timer.cancel();
     this.#unpin();
     for (const task of this.#waiting.keys()) this.#object.queue.settle(task, AGAIN);
@@ -183,8 +186,8 @@ export class Followers {
     const left = this.#answeredAt + HEARTBEAT_MS - this.#now;
     this.#wasAsked = false;
     if (left > HEARTBEAT_MS / 2) return void (this.#timer = this.#nextHeartbeat(left));
-    const isCurrent = await this.#object.confirm(this.#loaded);
-    if (this.#object.followers !== this) return;
+    const isCurrent = await this.#activation.confirm();
+    if (this.#activation.followers !== this) return;
     if (!isCurrent) return this.close();
     this.#timer = this.#nextHeartbeat();
     this.onCommitted();

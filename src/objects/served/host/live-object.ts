@@ -1,6 +1,17 @@
 /**
  * An object at its owner, for as long as the directory's token lasts. It loads the object, and moves its tasks
- * from the queue through the runner and the commit queue to their answers. `object-states.ts` has its states.
+ * from the queue through the runner and the commit queue to their answers. Its memory and its ownership change
+ * independently, since it may have to leave at any time. What lasts only as long as one load is in its `Activation`.
+ *
+ * ```
+ *                        a task comes            claimed
+ *   memory    unloaded ───────────────▶ loading ─────────▶ loaded, with an activation
+ *                ▲                         │ failed           │ a commit failed, or another server has written
+ *                └─────────────────────────┴──────────────────┘
+ *
+ *   ownership serving ── stop ──▶ leaving ── the last commit has ended ──▶ gone
+ *                └── one of its own steps has thrown, or it stops while idle ──┘
+ * ```
  */
 import { AGAIN, type Answer, isFollowing, refusal } from "../../../api/objects/messages.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
@@ -12,13 +23,13 @@ import { invariant } from "../../../core/assert.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { recordOf, refusal as ofTheCall } from "../../state/errors.ts";
+import type { WorkMemory } from "../background/runner.ts";
 import { UNOWNED } from "../caller/targets.ts";
 import { ComputedResults } from "../computed/results.ts";
 import { CrashGuard } from "../crashes/crash-guard.ts";
 import { PausedError } from "../owner/paused-error.ts";
-import type { Followers } from "../following/followers.ts";
 import { failed, positioned } from "../network/answers.ts";
-import { ScheduleRunner } from "../owner/schedule-runner.ts";
+import { needsEntry } from "../owner/schedule-runner.ts";
 import { ObjectSockets } from "../sockets/object-sockets.ts";
 import type { SocketIndex } from "../sockets/socket-index.ts";
 import type { ObjectSocket } from "../base/socket.ts";
@@ -27,23 +38,20 @@ import { type CommitListener, CommitQueue, type Ended } from "../owner/commit-qu
 import { type FirstRead, readFirst } from "../storage/first-read.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { ObjectStore, OutdatedError } from "../owner/store.ts";
-import type { Generators } from "../streams/generators.ts";
 import type { OpenStreams } from "../streams/streams.ts";
-import { ObjectTables } from "../owner/tables/tables.ts";
-import { TriggerRunner } from "../triggers/runner.ts";
-import type { Feeds } from "../views/feeds.ts";
+import type { ObjectTables } from "../owner/tables/tables.ts";
 import type { ReportThrottle } from "../../classes/telemetry/report-throttle.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
+import { Activation } from "./activation.ts";
 import { isUnawaited, ObjectGrants } from "./grants.ts";
 import { EMPTY_WEIGHT } from "../capacity/heap-estimate.ts";
 import type { Resident } from "../capacity/memory.ts";
-import { type MemoryState, nextState, type Ownership } from "./object-states.ts";
 import { serveReads } from "./reads.ts";
 import type { Run } from "../owner/run.ts";
 import { TaskRunner } from "./runner.ts";
 import { TaskQueue } from "../owner/task-queue.ts";
 import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
-import { TasksAside, type Wait, WAITS } from "../owner/waits.ts";
+import { type Wait, WAITS } from "../owner/waits.ts";
 
 /** The indexes wake an object several times a second. One that has failed to load waits this long. */
 const RELOAD_PAUSE_MS = 10_000;
@@ -67,16 +75,9 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   readonly host: Host;
   readonly store: ObjectStore;
   readonly crashes: CrashGuard;
-  loaded: LoadedState | null = null;
-  /** Null without followers. */
-  followers: Followers | null = null;
-  /** Null without named views. */
-  feeds: Feeds | null = null;
-  /** Null until the first stream that may write. */
-  generators: Generators | null = null;
-  /** Null unless the loaded state has any. */
-  tables: ObjectTables | null = null;
-  #triggers: TriggerRunner | null = null;
+  /** Set shortly before the end of loading, while its parts resume their work. */
+  activation: Activation | null = null;
+  workMemory: WorkMemory | null = null;
   /** For the first load: the object had no owner, and this read may have run beside its assignment. */
   wasAsleep = false;
   earlyRead: Promise<FirstRead> | null = null;
@@ -88,12 +89,10 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   #queue: TaskQueue | null = null;
   #runner: TaskRunner | null = null;
   #commitQueue: CommitQueue | null = null;
-  #scheduleRunner: ScheduleRunner | null = null;
   #connections: ObjectSockets | null = null;
   #grants: ObjectGrants | null = null;
-  /** `loaded` is set shortly before the end of loading, while its parts resume their work. */
-  #state: MemoryState = "unloaded";
-  #ownership: Ownership = "serving";
+  #isLoading = false;
+  #ownership: "serving" | "leaving" | "gone" = "serving";
   /** The indexes do not load the object before this time. */
   #reloadAt: Millis | null = null;
   /** The only task of a commit that was refused, and the version of the hash that the commit expected. */
@@ -123,10 +122,6 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     return (this.#commitQueue ??= new CommitQueue(this.store, this));
   }
 
-  get scheduleRunner(): ScheduleRunner {
-    return (this.#scheduleRunner ??= new ScheduleRunner(this.host, this));
-  }
-
   get connections(): ObjectSockets {
     return (this.#connections ??= new ObjectSockets(this.host, this.name));
   }
@@ -135,13 +130,21 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     return (this.#grants ??= new ObjectGrants(this));
   }
 
+  get loaded(): LoadedState | null {
+    return this.activation?.loaded ?? null;
+  }
+
+  get tables(): ObjectTables | null {
+    return this.activation?.tables ?? null;
+  }
+
   get waitingCalls(): number {
     return this.#queue?.waitingCalls ?? 0;
   }
 
   /** The generators that run in the background. */
   get runningWork(): readonly string[] {
-    return this.#runner?.background?.running ?? [];
+    return this.activation?.background?.running ?? [];
   }
 
   /** Whether background work runs, or an ending is about to. */
@@ -156,13 +159,13 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   /** Whether a load, a commit or a step of a trigger is under way. */
   get #isBusy(): boolean {
     return (
-      this.#state === "loading" || this.#commitQueue?.isIdle === false || this.#triggers?.hasTurn === true
+      this.#isLoading || this.#commitQueue?.isIdle === false || this.activation?.triggers?.hasTurn === true
     );
   }
 
   /** Work that only waits for a slot is stored, and the index brings the object back for it. */
   evict(): boolean {
-    if (this.#scheduleRunner?.isFanningOut === true) return false;
+    if (this.activation?.scheduled?.isFanningOut === true) return false;
     const hasTasks = this.#queue?.isIdle === false && this.#grants?.awaits("slot") !== true;
     return !hasTasks && !this.#isBusy && this.#grants?.has("slot") !== true && this.host.evict(this);
   }
@@ -177,13 +180,10 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     this.#returnGrants();
     invariant(this.#grants?.isEmpty !== false, "An idle object has a grant.");
     this.#queue = this.#commitQueue = this.#grants = null;
-    if (this.#runner?.isIdle) this.#runner = null;
-    // Generators and background work keep the schedule with which they began.
-    if (this.#runner === null && this.generators === null) this.loaded?.dropEmptySchedule();
-    if (!this.loaded?.schedule) this.#scheduleRunner = null;
+    if (this.#runner?.running === null) this.#runner = null;
+    if (this.#runner === null) this.activation?.compact();
     if (this.#connections?.isIdle) this.#connections = null;
     this.store.compact();
-    this.loaded?.compact();
   }
 
   /** The bulkhead, through which work for this object starts. `task` is blamed if the step throws or rejects. */
@@ -215,7 +215,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
       if (task.kind === "due") this.grants.adoptSlot(task);
       const open = this.queue.add(task);
       if (open?.kind === "call") this.runner.breakCircle(open);
-      if (open?.kind === "call" && open !== task) this.followers?.onRepeated(open);
+      if (open?.kind === "call" && open !== task) this.activation?.followers?.onRepeated(open);
     }, task);
     if (this.#grants?.awaits("slot") === true && !isUnawaited(task)) this.#grants.takeSlot();
     this.resume();
@@ -226,13 +226,20 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
    * stops at once and returns null. It makes none of its parts again, since a server may lose all objects together.
    */
   stop(isHandover: boolean): Promise<void> | null {
-    if ((this.#queue ?? this.#commitQueue ?? this.#runner ?? this.#connections ?? this.generators) === null) {
+    if (
+      (this.#queue ??
+        this.#commitQueue ??
+        this.#runner ??
+        this.#connections ??
+        this.activation?.generators ??
+        null) === null
+    ) {
       this.#ownership = "gone";
-      this.guard(() => this.#unload(HAS_LEFT));
+      this.guard(() => this.unload(HAS_LEFT));
       return null;
     }
     if (isHandover) this.connections.onMoving(this.queue.waiting, this);
-    this.generators?.interruptAll(HAS_LEFT);
+    this.activation?.generators?.interruptAll(HAS_LEFT);
     return new Promise((resolve) => {
       this.#ownership = "leaving";
       this.#onGone = resolve;
@@ -243,7 +250,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** Gives up the running method without a reply, so that the next owner runs it again. */
   abandon(why = "its server was closed"): void {
-    this.#unload(why);
+    this.unload(why);
     this.runner.abort(new KvorumError("aborted", `The method was given up, because ${why}.`));
   }
 
@@ -277,7 +284,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** A timer has ended that gave up its slot while it awaited. Generators and background work share its commit. */
   paceCommit(): void {
-    if (this.#ownership === "serving" && (this.generators ?? this.runner.background) === null)
+    if (this.#ownership === "serving" && !this.activation?.generators && !this.activation?.background)
       this.grants.delayCommit();
   }
 
@@ -290,27 +297,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   }
 
   committed(): Promise<boolean> {
-    this.generators?.commitOpen();
+    this.activation?.generators?.commitOpen();
     return this.loaded === null ? Promise.resolve(false) : this.commitQueue.committed();
-  }
-
-  /** Makes reads linearizable: resolves to whether `loaded` held all commits at some moment since. Else drops it. */
-  async confirm(loaded: LoadedState): Promise<boolean> {
-    const { store } = this;
-    const { version: known, commitCount } = store;
-    const found = await store.readVersion();
-    if (found === known) return true;
-    if (typeof found !== "number" && isTransient(found)) {
-      await this.host.caller.driver.sleep(RETRY_MS);
-      return false;
-    }
-    if (!(await this.committed()) || this.loaded !== loaded) return false;
-    // The second commit was sent after the question, and its condition held.
-    if (found === store.version || store.commitCount >= commitCount + 2) return true;
-    // Otherwise the commit under way finds out.
-    if (this.commitQueue.isEmpty) this.#unload("another server has written its object");
-    this.resume();
-    return false;
   }
 
   /** Has reads begin again. */
@@ -326,7 +314,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   /** Judges the tasks anew that were set aside, since the reason of one may have passed. */
   takeBack(): void {
     const tasks = this.queue.takeAside();
-    this.queue.waiting = [...tasks.filter((task) => !isRead(task)), ...this.queue.waiting];
+    this.queue.putBack(tasks.filter((task) => !isRead(task)));
     this.retry(tasks.filter(isRead));
   }
 
@@ -359,7 +347,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (this.#ownership === "gone") return grants.keepOnly(NO_NEEDS);
     const wantsLoad = this.#ownership === "serving" && this.queue.waiting.length > 0 && grants.awaits("load");
     // A load counts until its first method has begun, which may fill the object.
-    const load = wantsLoad || this.#state === "loading" || this.#queue?.wait === WAITS.slice;
+    const load = wantsLoad || this.#isLoading || this.#queue?.wait === WAITS.slice;
     grants.keepOnly({ slot: needsSlot, load, timer: this.#runsTimer });
   }
 
@@ -371,7 +359,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   get #needsSlot(): boolean {
     if (this.#isBusy || this.#grants?.reads) return true;
     return (
-      this.runner.running === null && (this.queue.waiting.length > 0 || this.#scheduleRunner?.isDue === true)
+      this.runner.running === null &&
+      (this.queue.waiting.length > 0 || this.activation?.scheduled?.isDue === true)
     );
   }
 
@@ -380,18 +369,19 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     const reads = queue.takeReads();
     if (reads !== null) {
       const free = reads.filter((task) => this.#admitsRead(task));
-      this.guard(() => serveReads(this, this.loaded!, free));
+      this.guard(() => serveReads(this.activation!, free));
       // Afterwards, since it unloads the object if it finds that the lease has run out.
       host.use(name);
     }
     queue.wait = null;
-    while (runner.running === null && this.#state !== "loading") {
+    while (runner.running === null && !this.#isLoading) {
       if (this.#ownership !== "serving") {
         const { isEmpty, admitsCall } = commitQueue;
         const last =
-          admitsCall && this.loaded !== null && this.connections.takeBeforeMove(queue.waiting, isEmpty);
+          admitsCall && this.loaded !== null && this.connections.nextBeforeMove(queue.waiting, isEmpty);
         if (!last) return isEmpty && !this.connections.delaysMove ? this.#leave() : undefined;
-        if (this.#isObsolete(last, this.loaded!)) queue.settle(last, null);
+        queue.remove(last);
+        if (this.#isObsolete(last)) queue.settle(last, null);
         else this.#start(last, this.#longWaitOf(last));
         continue;
       }
@@ -399,35 +389,37 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
       queue.wait = this.#waitOfAll();
       if (queue.wait !== null) return;
       if (commitQueue.isEmpty && (this.loaded?.state.graph.needsReload === true || this.store.mayExpire))
-        this.#unload("its object is loaded again");
+        this.unload("its object is loaded again");
       if (this.loaded === null) return this.guard(() => this.#load());
-      queue.wait = this.#startNext(this.loaded);
+      queue.wait = this.#startNext();
       if (queue.wait !== null) return;
     }
   }
 
   /** Takes one task out of the queue, or returns why the queue waits. */
-  #startNext(loaded: LoadedState): Wait | null {
+  #startNext(): Wait | null {
     const { waiting } = this.queue;
-    const timer = waiting.length > 1 ? this.#scheduleRunner?.takeDueTimer() : null;
+    const timer = waiting.length > 1 ? this.activation?.scheduled?.takeDueTimer() : null;
     if (timer) this.queue.add(timer);
-    const ending = this.#scheduleRunner?.urgentEnding(waiting);
-    if (this.#isObsolete(ending && this.queue.putFirst(ending) ? ending : this.queue.next(), loaded)) {
-      this.queue.settle(waiting.shift()!, null);
+    const ending = this.activation?.scheduled?.urgentEnding(waiting);
+    if (this.#isObsolete(ending && this.queue.putFirst(ending) ? ending : this.queue.next())) {
+      const first = waiting[0]!;
+      this.queue.remove(first);
+      this.queue.settle(first, null);
       return null;
     }
-    const at = this.generators?.nextToRun(waiting) ?? 0;
+    const at = this.activation?.generators?.nextToRun(waiting) ?? 0;
     if (at < 0) return WAITS.generator;
     const wait = this.#waitOf(waiting[at]!);
     if (wait !== null && !wait.isLong) return wait;
-    this.#start(this.queue.take(at), wait);
+    this.#start(this.queue.take(waiting[at]!), wait);
     return null;
   }
 
   #start(task: Task, wait: Wait | null): void {
-    invariant(this.#state === "loaded", "A task starts in an object that is not loaded.");
+    invariant(!this.#isLoading && this.activation !== null, "A task starts in an object that is not loaded.");
     invariant(this.runner.running === null, "A task starts while a method of its object runs.");
-    if (wait === null) this.guard(() => this.runner.start(task, this.loaded!), task);
+    if (wait === null) this.guard(() => this.runner.start(task, this.activation!), task);
     else this.#setAside(task, wait);
   }
 
@@ -435,7 +427,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   #waitOfAll(): Wait | null {
     const { commitQueue } = this;
-    if (this.#triggers?.hasTurn === true) return WAITS.trigger;
+    if (this.activation?.triggers?.hasTurn === true) return WAITS.trigger;
     if (!commitQueue.admitsCall) return WAITS.commit;
     if (this.#token !== UNOWNED && !this.host.use(this.name)) return WAITS.lease;
     if (this.loaded?.state.graph.needsReload === true && !commitQueue.isEmpty) return WAITS.commit;
@@ -454,7 +446,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   }
 
   #longWaitOf(task: Task): Wait | null {
-    return this.tables?.waits.waitOf(task) ?? this.queue.aside?.waitOf(task) ?? null;
+    return this.tables?.waits.waitOf(task) ?? this.queue.waitBehind(task);
   }
 
   /** Reads have no queue, so any wait sets them aside. */
@@ -468,15 +460,15 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   }
 
   #setAside(task: Task, wait: Wait): void {
-    (this.queue.aside ??= new TasksAside(this.host, this.name)).add(task, wait, () => this.takeBack());
+    this.queue.setAside(task, wait, () => this.takeBack());
     if (wait.isLong) this.crashes.clear(task, false);
     if (wait.cause !== undefined)
-      this.scheduleRunner.onWaiting(task, { cause: wait.cause, reason: wait.reason });
+      this.activation!.scheduleRunner.onWaiting(task, { cause: wait.cause, reason: wait.reason });
   }
 
-  #isObsolete(task: Task, loaded: LoadedState): boolean {
+  #isObsolete(task: Task): boolean {
     if (task.kind === "call") return task.deadline <= this.host.caller.driver.clock.now();
-    return this.scheduleRunner.isObsolete(task, loaded) || this.connections.isObsolete(task);
+    return this.activation!.scheduleRunner.isObsolete(task) || this.connections.isObsolete(task);
   }
 
   // Commits
@@ -489,58 +481,45 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (this.loaded?.isBlank === false) this.host.deploys.onStored(this.name);
     for (const { task, answer, progress } of committed) {
       this.connections.onCommitted(task);
-      this.scheduleRunner.onCommitted(task, progress);
+      if (task.kind === "due" && !needsEntry(task.id, progress))
+        this.host.dueIndex.remove({ object: this.name, id: task.id });
       this.queue.settle(task, task.kind === "call" ? positioned(answer, progress.calls) : null);
     }
     // After the replies, so that a page does not show a call's predicted effect beside its real one.
-    this.followers?.onCommitted();
-    this.feeds?.onCommitted();
+    this.activation?.followers?.onCommitted();
+    this.activation?.feeds?.onCommitted();
     if (this.tables?.waits.update(this.tables.revisions.latest.stored)) this.takeBack();
     else this.resume();
     // An upgrade visits all objects, whose states need not fit into memory together.
-    if (committed.every(isUpgrade) && this.#isUnused) this.#unload("its object was upgraded");
+    if (committed.every(isUpgrade) && this.#isUnused) this.unload("its object was upgraded");
   }
 
   get #isUnused(): boolean {
     const hasTasks =
       this.queue.waiting.length > 0 || this.runner.running !== null || !this.commitQueue.isEmpty;
-    return (
-      !hasTasks &&
-      !this.followers &&
-      !this.feeds &&
-      !this.generators &&
-      !this.loaded?.schedule &&
-      this.tables?.upkeep.isRunning !== true &&
-      this.sockets().length === 0
-    );
+    return !hasTasks && this.activation?.isUnused !== false && this.sockets().length === 0;
   }
 
   onFailed(error: Error, tasks: readonly Task[], sole: Task | null): void {
     const isRefused = !isTransient(error);
     if (isRefused) this.tables?.upkeep.onRefused(error, tasks);
-    this.#unload(`a commit failed (${error.message})`);
+    this.unload(`a commit failed (${error.message})`);
     this.#suspect = isRefused && sole !== null ? { task: sole, error, version: this.store.version } : null;
     if (isRefused && sole === null && !isConflict(error)) this.commitQueue.separate(tasks.length);
     if (!isRefused) for (const task of tasks) if (task.kind === "call") task.isInDoubt = true;
-    this.queue.waiting = [...tasks.filter(({ kind }) => kind !== "step"), ...this.queue.waiting];
+    this.queue.putBack(tasks.filter(({ kind }) => kind !== "step"));
     this.resume();
   }
 
   // Loading
 
   /** `why`: for the callers of its streams. */
-  #unload(why: string): void {
-    if (this.loaded !== null) this.host.streams.onUnloaded(this.loaded, why);
-    const held = this.#queue?.takeAside() ?? [];
-    this.loaded = this.tables = this.#triggers = null;
-    if (this.#state === "loaded") this.#state = nextState(this.#state, "unloaded");
-    if (held.length > 0) this.queue.waiting = [...held, ...this.queue.waiting];
+  unload(why: string): void {
+    const { activation } = this;
+    this.activation = null;
+    this.#queue?.putBack(this.#queue.takeAside());
     this.#runner?.requeue();
-    this.#scheduleRunner?.onUnloaded();
-    this.#runner?.background?.onUnloaded(why);
-    this.generators?.interruptAll(why);
-    this.followers?.close();
-    this.feeds?.close();
+    activation?.close(why);
   }
 
   async #load(): Promise<void> {
@@ -556,7 +535,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
       this.queue.wait = WAITS.memory;
       return;
     }
-    this.#state = nextState(this.#state, "loading");
+    invariant(!this.#isLoading && this.activation === null, "An object is loaded twice.");
+    this.#isLoading = true;
     const { wasAsleep } = this;
     this.wasAsleep = false;
     const first = this.earlyRead ?? readFirst(this.host, this.name);
@@ -585,7 +565,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
         this.queue.admitAgain();
       } else await this.#onUnloadable(error);
     }
-    this.#state = nextState(this.#state, this.loaded === null ? "unloaded" : "loaded");
+    this.#isLoading = false;
     // Another attempt has to wait for its turn again.
     if (this.loaded === null) this.#returnGrants();
     this.resume();
@@ -602,17 +582,14 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (this.#suspect?.version === version) this.#failRefused(this.#suspect.task, this.#suspect.error);
     const refused = this.#suspect?.task;
     this.#suspect = null;
-    this.loaded = loaded;
-    this.tables = ObjectTables.of(this, loaded, () => (this.#triggers = new TriggerRunner(this, loaded)));
+    const activation = (this.activation = new Activation(this, loaded));
     if (this.#token === UNOWNED) return this.queue.admitAgain();
     if (loaded.wasMigrated) this.host.deploys.onStored(this.name);
     this.tables?.upkeep.resume();
-    this.queue.waiting = [...this.connections.onLoaded(loaded), ...this.queue.waiting];
+    this.queue.putBack(this.connections.onLoaded(loaded));
     this.queue.admitAgain();
-    this.scheduleRunner.onLoaded(loaded);
-    this.runner.reconcileWork(loaded);
-    this.#triggers?.resume();
-    if (refused?.kind === "step") this.#triggers?.onRefused(refused);
+    activation.resume();
+    if (refused?.kind === "step") activation.triggers?.onRefused(refused);
   }
 
   /**
@@ -620,18 +597,16 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
    */
   #onDeleted(): void {
     this.#reloadAt = this.host.caller.driver.clock.now() + RELOAD_PAUSE_MS;
-    this.#unload("its object was deleted");
+    this.unload("its object was deleted");
   }
 
   #failRefused(task: Task, error: Error): void {
-    const at = this.queue.waiting.indexOf(task);
     if (!(error instanceof KvorumError)) task.verdict = error;
-    else if (task.verdict === null || task.kind !== "call" || task.isInDoubt || at < 0)
+    else if (task.verdict === null || task.kind !== "call" || task.isInDoubt || !this.queue.remove(task))
       task.verdict = ofTheCall(error);
     else {
       // Not even its failure can be stored, as for a new object in a full keyspace.
       task.hasRun = false;
-      this.queue.waiting.splice(at, 1);
       this.queue.settle(task, refusal(error));
     }
   }
@@ -645,11 +620,11 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   /** Callers repeat what can wait for the end of the pause. */
   #onPaused(pause: PausedError): void {
     this.connections.dropAll("moved");
-    for (const task of this.queue.waiting.splice(0)) {
+    this.queue.turnAway((task) => {
       const fails =
         task.kind === "call" && !isFollowing(task.request.kind) && !pause.isWaitedOutBy(task, this.host);
-      this.queue.settle(task, fails ? refusal(pause) : AGAIN);
-    }
+      return fails ? refusal(pause) : AGAIN;
+    });
   }
 
   async #onUnloadable(error: unknown): Promise<void> {
@@ -669,11 +644,11 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   #turnAway(answer: Answer): void {
     this.connections.dropAll(answer.kind === "refused" ? "failed" : "moved");
-    for (const task of this.queue.waiting.splice(0)) this.queue.settle(task, answer);
+    this.queue.turnAway(() => answer);
   }
 
   #leave(): void {
-    this.#unload(HAS_LEFT);
+    this.unload(HAS_LEFT);
     this.#ownership = "gone";
     this.#onGone?.();
     this.#turnAway(AGAIN);

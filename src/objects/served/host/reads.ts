@@ -12,71 +12,65 @@ import { refusalOf } from "../../classes/allow.ts";
 import type { ObjectState } from "../../classes/object-state.ts";
 import { type Applied, failure } from "../../state/calls/applied.ts";
 import { refusal } from "../../state/errors.ts";
-import { type FollowedObject, Followers } from "../following/followers.ts";
+import { Followers } from "../following/followers.ts";
 import { errorFor, returned, threw } from "../network/answers.ts";
-import type { LoadedState } from "../storage/loaded-state.ts";
 import { readingSource } from "../streams/sources.ts";
-import type { StreamingObject } from "../streams/streaming-object.ts";
 import { waitOfRead } from "../tables/unbuilt-index.ts";
-import { Feeds, type ViewedObject } from "../views/feeds.ts";
+import { Feeds } from "../views/feeds.ts";
 import { Run } from "../owner/run.ts";
 import type { CallTask } from "../owner/tasks.ts";
+import type { OwnedObject } from "../owner/owned-object.ts";
+import type { Activation } from "./activation.ts";
 
-type ReadObject = FollowedObject & ViewedObject & StreamingObject;
-
-export async function serveReads(
-  object: ReadObject,
-  loaded: LoadedState,
-  reads: readonly CallTask[],
-): Promise<void> {
+export async function serveReads(activation: Activation, reads: readonly CallTask[]): Promise<void> {
+  const { object } = activation;
   const tasks = reads.filter(
     (task) =>
       !object.host.deploys.diverts(task, object) &&
-      (task.request.kind !== "follow" || object.followers?.resumes(task) !== true) &&
-      (task.request.kind !== "views" || object.feeds?.take(task, false) !== true),
+      (task.request.kind !== "follow" || activation.followers?.resumes(task) !== true) &&
+      (task.request.kind !== "views" || activation.feeds?.take(task, false) !== true),
   );
   if (tasks.length === 0) return;
   for (let pending; (pending = object.host.pendingTime());) await pending;
-  const isCurrent = await object.confirm(loaded);
-  return isCurrent ? serveConfirmed(object, loaded, tasks) : object.retry(tasks);
+  const isCurrent = await activation.confirm();
+  return isCurrent ? serveConfirmed(activation, tasks) : object.retry(tasks);
 }
 
-async function serveConfirmed(
-  object: ReadObject,
-  loaded: LoadedState,
-  tasks: readonly CallTask[],
-): Promise<void> {
+async function serveConfirmed(activation: Activation, tasks: readonly CallTask[]): Promise<void> {
+  const { object } = activation;
   const { scheduler } = object.host;
-  for (let held; (held = object.tables?.triggers.pending());) await held;
-  if (object.loaded !== loaded) return object.retry(tasks);
+  for (let held; (held = activation.tables?.triggers.pending());) await held;
+  if (activation.isClosed) return object.retry(tasks);
   for (const [at, task] of tasks.entries()) {
-    const resume = (): void => object.guard(() => serveConfirmed(object, loaded, tasks.slice(at)));
+    const resume = (): void => object.guard(() => serveConfirmed(activation, tasks.slice(at)));
     // The end of a slice must not let a read pass the earlier calls of its caller.
     if (!scheduler.askTime({ resume }, task.request.after === 0 ? undefined : object)) return;
     const { kind } = task.request;
     const isWaiting =
       kind === "views"
-        ? (object.feeds ??= new Feeds(object, loaded)).take(task, true)
-        : kind === "follow" && (object.followers ??= new Followers(object, loaded)).resumes(task);
-    if (!isWaiting) object.guard(() => serve(object, loaded, task), task);
+        ? (activation.feeds ??= new Feeds(activation)).take(task, true)
+        : kind === "follow" && (activation.followers ??= new Followers(activation)).resumes(task);
+    if (!isWaiting) object.guard(() => serve(activation, task), task);
   }
 }
 
-async function serve(object: ReadObject, loaded: LoadedState, task: CallTask): Promise<void> {
+async function serve(activation: Activation, task: CallTask): Promise<void> {
+  const { object } = activation;
   // The read sees the calls that have ended, and their commits may be under way.
   const committed = object.committed();
   const { kind } = task.request;
   const answer = await (kind === "follow"
-    ? object.followers!.snapshot(task)
+    ? activation.followers!.snapshot(task)
     : kind === "inspect"
-      ? inspect(object, loaded)
-      : read(object, loaded, task));
+      ? inspect(activation)
+      : read(activation, task));
   if ((await committed) && answer !== null) object.queue.settle(task, answer);
   else object.retry([task]);
 }
 
 /** Null if it has to begin again. */
-async function read(object: ReadObject, loaded: LoadedState, task: CallTask): Promise<Answer | null> {
+async function read(activation: Activation, task: CallTask): Promise<Answer | null> {
+  const { object, loaded } = activation;
   const { host } = object;
   const { method } = task.request;
   const refused = refusalOf(host.definition, loaded.state, task.request);
@@ -102,7 +96,7 @@ async function read(object: ReadObject, loaded: LoadedState, task: CallTask): Pr
   return outcome.ok ? returned(outcome.result) : threw(errorFor(task, outcome, host));
 }
 
-async function runRead({ host }: ReadObject, state: ObjectState, task: CallTask, run: Run) {
+async function runRead({ host }: OwnedObject, state: ObjectState, task: CallTask, run: Run) {
   const { method } = task.request;
   let unpin: (() => void) | undefined;
   const bounded = (result: PromiseLike<unknown>): unknown => {
@@ -125,7 +119,7 @@ async function runRead({ host }: ReadObject, state: ObjectState, task: CallTask,
 
 const MAX_INSPECTED_TIMERS = 100;
 
-function inspect(object: ReadObject, loaded: LoadedState): Answer {
+function inspect({ object, loaded }: Activation): Answer {
   const { host, name, queue, runner } = object;
   const { timers } = new Run(object, { id: "", stamp: null }, host.time(), loaded.schedule);
   const inspection: Inspection = {

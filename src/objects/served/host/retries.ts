@@ -7,37 +7,47 @@ import { KvorumError } from "../../../core/errors.ts";
 import { refusal } from "../../state/errors.ts";
 import { findReceiver } from "../messaging/draft.ts";
 import type { Message } from "../messaging/sent.ts";
-import type { OwnedObject } from "../owner/owned-object.ts";
+import type { OwnedActivation } from "../owner/owned-object.ts";
 import { endWork } from "../schedule/endings.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import type { Note } from "../schedule/waiting-list.ts";
-import type { LoadedState } from "../storage/loaded-state.ts";
 import { nextBacklog } from "../tables/triggers/backlog.ts";
 import { uniqueId } from "../unique-id.ts";
 
 /** `args`: the ids as JSON, or null for all. Returns for how many it has done something. */
-export function actOn(object: OwnedObject, { schedule }: LoadedState, action: Action, args: string): number {
+export function actOn(activation: OwnedActivation, action: Action, args: string): number {
+  const {
+    object,
+    loaded: { schedule },
+  } = activation;
   const ids: unknown = JSON.parse(args);
   if (ids !== null && !Array.isArray(ids))
     throw refusal(new KvorumError("bad-request", `A ${action} takes a list of ids.`));
   if (schedule === null) return 0;
   // Receipts remove messages between two commits.
-  object.scheduleRunner.waiting.prune();
+  activation.scheduleRunner.waiting.prune();
   const chosen = ids && new Set<unknown>(ids);
   const notes = schedule.waiting.all().filter(({ id }) => chosen?.has(id) ?? true);
   // Refused messages are sent again in their first order.
   const placeOf = ({ kind, key }: Note): number => (kind === "message" ? Number(key) : 0);
   let done = 0;
   for (const note of notes.sort((a, b) => placeOf(a) - placeOf(b)))
-    if (action === "retry" ? retry(object, schedule, note) : discard(object, schedule, note, ids === null))
+    if (
+      action === "retry"
+        ? retry(activation, schedule, note)
+        : discard(activation, schedule, note, ids === null)
+    )
       done++;
   queueMicrotask(() => object.guard(() => object.takeBack()));
   return done;
 }
 
 /** The work gets the signature of the running code, as if that had asked for it, so it waits for no other release. */
-function retry(object: OwnedObject, { timers, work, sent, waiting }: Schedule, note: Note): boolean {
-  const { host, scheduleRunner, crashes } = object;
+function retry(activation: OwnedActivation, { timers, work, sent, waiting }: Schedule, note: Note): boolean {
+  const {
+    object: { host, crashes },
+    scheduleRunner,
+  } = activation;
   const [{ kind, key }, now] = [note, host.time()];
   const signatureOf = (method: string) => host.definition.signatures.get(method)?.text;
   if (kind === "timer") {
@@ -50,12 +60,12 @@ function retry(object: OwnedObject, { timers, work, sent, waiting }: Schedule, n
   } else if (kind === "work") {
     const stored = work.all.get(key)!;
     work.set({ ...stored, signature: stored.signature && signatureOf(stored.method) });
-    object.runner.background?.retry(key);
+    activation.background?.retry(key);
     crashes.endPause(stored);
   } else if (kind === "trigger") {
     if (note.cause === "no-trigger") return false;
-    object.tables!.triggers.resume(true);
-    crashes.endPause({ method: nextBacklog(object.loaded!.tables!, key)!.method, args: key });
+    activation.tables!.triggers.resume(true);
+    crashes.endPause({ method: nextBacklog(activation.loaded.tables!, key)!.method, args: key });
   } else {
     const message = sent.all.get(Number(key))!;
     const receiver = findReceiver(host.caller.handles, message.keyspace);
@@ -69,11 +79,11 @@ function retry(object: OwnedObject, { timers, work, sent, waiting }: Schedule, n
   return true;
 }
 
-function discard(object: OwnedObject, schedule: Schedule, note: Note, isAll: boolean): boolean {
+function discard(activation: OwnedActivation, schedule: Schedule, note: Note, isAll: boolean): boolean {
   const { timers, sent } = schedule;
   const { kind, key } = note;
-  if (kind === "trigger") return note.cause === "failing" && object.tables!.triggers.skipFailed(key);
-  if (kind === "work") endWork(object.host, schedule, key, { outcome: "discarded" });
+  if (kind === "trigger") return note.cause === "failing" && activation.tables!.triggers.skipFailed(key);
+  if (kind === "work") endWork(activation.object.host, schedule, key, { outcome: "discarded" });
   else if (kind === "timer") {
     const { refused, ending } = timers.get(key)!;
     // Discarded work is promised its ending, so that is given up only by its id.
@@ -81,6 +91,6 @@ function discard(object: OwnedObject, schedule: Schedule, note: Note, isAll: boo
     if (refused !== undefined) sent.discard(refused);
     timers.remove(key);
   } else if (sent.refused.has(Number(key))) sent.discard(Number(key));
-  else object.scheduleRunner.restart(sent.skip(sent.all.get(Number(key))!, isAll ? Infinity : 1));
+  else activation.scheduleRunner.restart(sent.skip(sent.all.get(Number(key))!, isAll ? Infinity : 1));
   return true;
 }

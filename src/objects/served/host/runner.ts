@@ -2,22 +2,21 @@
 import { AGAIN, type Answer, textOf } from "../../../api/objects/messages.ts";
 import { OVERDUE_MS } from "../../../api/objects/waiting.ts";
 import type { Operation } from "../../../client/calls/operation.ts";
+import { invariant } from "../../../core/assert.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { refusalOf } from "../../classes/allow.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { type Applied, failure } from "../../state/calls/applied.ts";
 import { refusal } from "../../state/errors.ts";
 import { withFrames } from "../../state/calls/frames.ts";
-import { BackgroundRunner } from "../background/runner.ts";
-import type { FollowedObject } from "../following/followers.ts";
 import { errorFor, failed, returned, threw } from "../network/answers.ts";
 import type { ObjectSockets } from "../sockets/object-sockets.ts";
 import type { Fields } from "../base/fields.ts";
-import type { LoadedState } from "../storage/loaded-state.ts";
 import { WritingSource } from "../streams/sources.ts";
 import type { StreamingObject } from "../streams/streaming-object.ts";
 import { mustWait } from "../owner/tables/index-waits.ts";
 import { waitOfCall } from "../tables/unbuilt-index.ts";
+import type { Activation } from "./activation.ts";
 import type { ObjectGrants } from "./grants.ts";
 import { Run } from "../owner/run.ts";
 import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
@@ -30,12 +29,11 @@ const NONE: readonly never[] = [];
 const nothing = (): void => undefined;
 const unchanged = (result: string): Applied => ({ ok: true, result, patch: null, undo: nothing });
 
-type RunningObject = FollowedObject &
-  StreamingObject & {
-    readonly connections: ObjectSockets;
-    readonly grants: ObjectGrants;
-    paceCommit(): void;
-  };
+type RunningObject = StreamingObject & {
+  readonly connections: ObjectSockets;
+  readonly grants: ObjectGrants;
+  paceCommit(): void;
+};
 
 /** What a task comes to. */
 type Plan = { readonly method: string; readonly args: string | readonly unknown[] } | Applied;
@@ -49,38 +47,38 @@ interface Extras {
 }
 
 export class TaskRunner {
-  running: { readonly task: Task; readonly run: Run; readonly loaded: LoadedState; isStale: boolean } | null =
-    null;
-  /** Null until the object has background work. */
-  background: BackgroundRunner | null = null;
+  running: {
+    readonly task: Task;
+    readonly run: Run;
+    readonly activation: Activation;
+    isStale: boolean;
+  } | null = null;
   readonly #object: RunningObject;
 
   constructor(object: RunningObject) {
     this.#object = object;
   }
 
-  get isIdle(): boolean {
-    return this.running === null && this.background === null;
-  }
-
   get method(): string | null {
     return this.running && methodOf(this.running.task);
   }
 
-  start(task: Task, loaded: LoadedState): void {
-    const { host, scheduleRunner, connections, generators, tables } = this.#object;
+  start(task: Task, activation: Activation): void {
+    const { host, connections } = this.#object;
+    const { loaded, scheduleRunner, generators, tables } = activation;
     generators?.commitOpen();
-    if (task.kind === "step") return task.start(loaded);
-    if (task.kind === "timer" && task.timer.isWork) return this.background!.start(task, loaded);
-    if (task.kind === "timer" && task.timer.ending) this.background?.abandon(task.timer.ending.ended.id);
-    if (task.kind === "call" && this.#endsWithoutRun(task, loaded)) return;
-    const run = scheduleRunner.begin(task, loaded);
-    if (!(run instanceof Run)) return this.#end(task, loaded, run);
+    if (task.kind === "step") return task.start();
+    if (task.kind === "timer" && task.timer.isWork) return activation.background!.start(task);
+    if (task.kind === "timer" && task.timer.ending)
+      activation.background?.abandon(task.timer.ending.ended.id);
+    if (task.kind === "call" && this.#endsWithoutRun(task, activation)) return;
+    const run = scheduleRunner.begin(task);
+    if (!(run instanceof Run)) return this.#end(task, activation, run);
     connections.onStart(task);
-    const plan = this.#plan(task, run, loaded);
-    if ("ok" in plan) return void this.finish(task, run, loaded, plan);
+    const plan = this.#plan(task, run, activation);
+    if ("ok" in plan) return void this.finish(task, run, activation, plan);
     const startedAt = host.caller.driver.clock.now();
-    const running = (this.running = { task, run, loaded, isStale: false });
+    const running = (this.running = { task, run, activation, isStale: false });
     if (tables !== null) this.#putOffForIndexes(task, run);
     // Not a promise: neither a read nor a generator may find the state ahead of the commit queue.
     const onEnded = (outcome: Applied): void => {
@@ -91,11 +89,11 @@ export class TaskRunner {
         if (!outcome.ok && task.measurement !== undefined) task.measurement.error = outcome.error;
         host.recentCalls.add(run, plan.method, startedAt, outcome);
         if (hasAwaited && task.kind === "timer") this.#object.paceCommit();
-        if (this.background === null) this.finish(task, run, loaded, outcome);
-        else this.background.endCall(loaded, () => this.finish(task, run, loaded, outcome));
+        if (activation.background === null) this.finish(task, run, activation, outcome);
+        else activation.background.endCall(() => this.finish(task, run, activation, outcome));
       } else if (!outcome.ok) {
         run.tableDraft?.release(true);
-        this.background?.endCall(loaded, () => outcome);
+        activation.background?.endCall(() => outcome);
       }
       if (hasAwaited) queueMicrotask(() => this.#object.resume());
     };
@@ -117,7 +115,7 @@ export class TaskRunner {
     host.running.set(this.#object, startedAt);
     if (task.kind === "timer") this.#object.grants.onTimerAwaits();
     host.awaitingMethods.set(methodOf(task), awaited);
-    if (generators?.delayMethods !== true) return this.background?.share(loaded, run);
+    if (generators?.delayMethods !== true) return activation.background?.share(run);
     // It is not declared `async`, and so was taken to end at once. A generator must not see its unfinished changes.
     this.requeue();
     this.abort(new KvorumError("aborted", "The method runs again between two items of a stream."));
@@ -137,17 +135,11 @@ export class TaskRunner {
     };
   }
 
-  /** Has the stored background work run, and no other. */
-  reconcileWork(loaded: LoadedState): void {
-    if (loaded.schedule?.work.all.size) this.background ??= new BackgroundRunner(this.#object);
-    this.background?.reconcile(loaded);
-  }
-
   /** Fails the running method. */
   abort(reason: KvorumError): void {
     if (this.running === null) return;
-    const { run, loaded } = this.running;
-    this.#object.guard(() => loaded.state.abort(reason));
+    const { run, activation } = this.running;
+    this.#object.guard(() => activation.loaded.state.abort(reason));
     run.abort(reason);
   }
 
@@ -155,20 +147,20 @@ export class TaskRunner {
   requeue(): void {
     if (this.running === null || this.running.isStale) return;
     this.running.isStale = true;
-    this.#object.queue.waiting.unshift(this.running.task);
+    this.#object.queue.putBack([this.running.task]);
   }
 
   keepTime(run: Run): void {
     const { running } = this;
     if (running?.run === run && !running.isStale)
-      this.#end(this.#object.scheduleRunner.keepTime(run, running.loaded), running.loaded, AGAIN);
+      this.#end(running.activation.scheduleRunner.keepTime(run), running.activation, AGAIN);
   }
 
   /** Commits that a timer is running, before nodes would list it as overdue (../schedule/SPEC.md, SW5). */
   noteLongRun(): void {
     if (this.running === null || this.running.isStale) return;
-    const { task, run, loaded } = this.running;
-    const { host, scheduleRunner } = this.#object;
+    const { task, run, activation } = this.running;
+    const [{ host }, { loaded, scheduleRunner }] = [this.#object, activation];
     if (
       task.kind !== "timer" ||
       host.time() < Math.max(run.startedAt + LONG_RUN_MS, task.timer.at + OVERDUE_MS / 2)
@@ -178,7 +170,7 @@ export class TaskRunner {
     if (loaded.schedule!.running?.until === until) return;
     loaded.schedule!.running = { timer: task.timer.name, server: host.server, until };
     this.#object.grants.takeSlot();
-    this.#end(scheduleRunner.updateTask(nothing), loaded, AGAIN);
+    this.#end(scheduleRunner.updateTask(nothing), activation, AGAIN);
   }
 
   /** Fails a queued call for which the running one waits. The failure commits, so that no copy runs later. */
@@ -187,20 +179,18 @@ export class TaskRunner {
     const { name, queue } = this.#object;
     const { waiters, method } = task.request;
     if (running === null || running.isStale || waiters.length === 0) return;
-    const at = waiters.includes(running.run.origin) ? queue.waiting.indexOf(task) : -1;
-    if (at < 0) return;
-    queue.waiting.splice(at, 1);
+    if (!waiters.includes(running.run.origin) || !queue.remove(task)) return;
     const detail = `Calls wait for each other in a circle: ${method}() waits for ${JSON.stringify(name)}, whose running ${this.method}() waits for it.`;
-    this.#end(task, running.loaded, failed("deadlock", detail));
+    this.#end(task, running.activation, failed("deadlock", detail));
   }
 
   /**
    * Ends a call whose key has a reply, that comes too late for its order, that is not allowed, or that opens a
    * stream.
    */
-  #endsWithoutRun(task: CallTask, loaded: LoadedState): boolean {
+  #endsWithoutRun(task: CallTask, activation: Activation): boolean {
     if (task.verdict !== null) return false;
-    const { host } = this.#object;
+    const [{ host }, { loaded }] = [this.#object, activation];
     const { definition, streams } = host;
     const { kind, method, caller } = task.request;
     let answer: Answer | null;
@@ -228,20 +218,20 @@ export class TaskRunner {
       task.verdict = thrown instanceof KvorumError ? refusal(thrown) : (thrown as Error);
       return false;
     }
-    if (answer !== null) this.#end(task, loaded, answer, { kept });
+    if (answer !== null) this.#end(task, activation, answer, { kept });
     return answer !== null;
   }
 
-  #plan(task: Task, run: Run, loaded: LoadedState): Plan {
-    const { host, scheduleRunner, connections } = this.#object;
+  #plan(task: Task, run: Run, activation: Activation): Plan {
+    const { host, connections } = this.#object;
     if (task.verdict !== null) return failure(task.verdict);
     try {
-      const planned = scheduleRunner.callOf(task, run);
+      const planned = activation.scheduleRunner.callOf(task, run);
       if (planned !== null) return planned;
-      if (task.kind === "call") return this.#planCall(task, run, loaded);
+      if (task.kind === "call") return this.#planCall(task, run, activation);
       const args =
         task.kind === "socket" && host.definition.has(task.hook)
-          ? connections.argumentsOf(task, loaded)
+          ? connections.argumentsOf(task, activation.loaded)
           : null;
       return args === null ? unchanged("") : { method: methodOf(task), args };
     } catch (thrown) {
@@ -249,7 +239,8 @@ export class TaskRunner {
     }
   }
 
-  #planCall(task: CallTask, run: Run, loaded: LoadedState): Plan {
+  #planCall(task: CallTask, run: Run, activation: Activation): Plan {
+    const { loaded, tables } = activation;
     const { kind, method } = task.request;
     if (kind === "delete") {
       run.erases = true;
@@ -257,9 +248,8 @@ export class TaskRunner {
     }
     if (loaded.replies.isErasedVisit(task)) return unchanged("null");
     if (kind === "retry" || kind === "discard")
-      return unchanged(String(actOn(this.#object, loaded, kind, textOf(task.args!))));
+      return unchanged(String(actOn(activation, kind, textOf(task.args!))));
     if (kind === "upgrade") {
-      const { tables } = this.#object;
       tables?.upkeep.retry();
       tables?.triggers.resume(true);
       return unchanged(JSON.stringify([...(tables?.declared.keys() ?? [])]));
@@ -271,15 +261,17 @@ export class TaskRunner {
   }
 
   /** Commits the outcome of a run, or one step of a generator. Returns it, or why it could not be stored. */
-  finish(task: Task, run: Run, loaded: LoadedState, applied: Applied): Applied {
+  finish(task: Task, run: Run, activation: Activation, applied: Applied): Applied {
     try {
-      const { host, scheduleRunner, connections } = this.#object;
+      invariant(!activation.isClosed, "A run commits after its object was unloaded.");
+      const { host, connections } = this.#object;
+      const { loaded, scheduleRunner } = activation;
       const fields: Fields = new Map();
-      const outcome = applied.ok ? this.#save(run, loaded, applied, fields) : applied;
+      const outcome = applied.ok ? this.#save(run, activation, applied, fields) : applied;
       run.tableDraft?.release(!outcome.ok);
       let error = outcome.ok ? null : outcome.error;
       if (!outcome.ok && run.delivery !== null) error = withFrames(outcome.error, outcome.thrown);
-      const receipt = scheduleRunner.onEnded(task, run, loaded, error);
+      const receipt = scheduleRunner.onEnded(task, run, error);
       if (!outcome.ok && task.kind !== "call" && task.kind !== "step")
         host.report(outcome.thrown, run.name, methodOf(task));
       if (!outcome.ok) connections.onThrew(task);
@@ -291,7 +283,7 @@ export class TaskRunner {
         if (outcome.ok || (task.verdict === null && outcome.error.refused !== true))
           kept = task.key?.keep(task, answer);
       }
-      this.#end(task, loaded, answer, { fields, run: outcome.ok ? run : undefined, kept });
+      this.#end(task, activation, answer, { fields, run: outcome.ok ? run : undefined, kept });
       if (outcome.ok && (outcome.patch !== null || run.erases)) host.streams.recheck(loaded);
       return outcome;
     } catch (error) {
@@ -300,8 +292,9 @@ export class TaskRunner {
     }
   }
 
-  #save(run: Run, loaded: LoadedState, applied: Extract<Applied, { ok: true }>, fields: Fields): Applied {
-    const { host, name, followers, generators, tables } = this.#object;
+  #save(run: Run, activation: Activation, applied: Extract<Applied, { ok: true }>, fields: Fields): Applied {
+    const { host, name } = this.#object;
+    const { loaded, followers, generators, tables } = activation;
     const erases = run.erases && !run.isErasurePending;
     const { state } = loaded;
     try {
@@ -326,13 +319,14 @@ export class TaskRunner {
 
   #end(
     task: Task,
-    loaded: LoadedState,
+    activation: Activation,
     answer: Answer,
     { fields = new Map(), run, kept }: Extras = {},
   ): void {
-    const { host, scheduleRunner, connections, commitQueue, tables } = this.#object;
+    const { host, connections, commitQueue } = this.#object;
+    const { loaded, scheduleRunner, tables } = activation;
     if (task.kind !== "due" && task.kind !== "update") loaded.calls++;
-    scheduleRunner.save(loaded, fields);
+    scheduleRunner.save(fields);
     if (task.kind === "call") {
       task.hasRun = true;
       loaded.replies.add(task, answer, loaded.calls, host.time(), fields);
@@ -349,7 +343,7 @@ export class TaskRunner {
       writes: run?.operations.splice(0) ?? NONE,
       kept,
     });
-    if (loaded.schedule?.work.hasChanged === true || this.background?.awaitsEnding === true)
-      this.reconcileWork(loaded);
+    if (loaded.schedule?.work.hasChanged === true || activation.background?.awaitsEnding === true)
+      activation.reconcileWork();
   }
 }

@@ -32,18 +32,27 @@ export interface HostServices extends ObjectHost, StoreBackend {
   renew(name: string, token: number): OwnedObject;
 }
 
+/** One load of an object (`../host/activation.ts`). */
+export interface OwnedActivation {
+  readonly object: OwnedObject;
+  readonly loaded: LoadedState;
+  readonly isClosed: boolean;
+  readonly tables: ObjectTables | null;
+  readonly scheduleRunner: ScheduleRunner;
+  readonly background: { onTriggerFailed(cause: string): void; retry(id: string): void } | null;
+  confirm(): Promise<boolean>;
+}
+
 export interface OwnedObject extends RunHost, QueueOwner {
   readonly host: HostServices;
   readonly queue: TaskQueue;
   readonly store: ObjectStore;
   readonly commitQueue: CommitQueue;
-  readonly scheduleRunner: ScheduleRunner;
   readonly runner: {
     /** The task whose method has begun and not ended, and that method's name. */
-    readonly running: object | null;
+    readonly running: { readonly task: Task } | null;
     readonly method: string | null;
-    readonly background: { onTriggerFailed(cause: string): void; retry(id: string): void } | null;
-    finish(task: Task, run: Run, loaded: LoadedState, applied: Applied): Applied;
+    finish(task: Task, run: Run, activation: OwnedActivation, applied: Applied): Applied;
     noteLongRun(): void;
     abort(reason: KvorumError): void;
   };
@@ -51,7 +60,6 @@ export interface OwnedObject extends RunHost, QueueOwner {
   guard(step: () => unknown, task?: Task): void;
   onBroken(error: unknown, task?: Task): void;
   add(task: Task): void;
-  confirm(loaded: LoadedState): Promise<boolean>;
   retry(reads: readonly CallTask[]): void;
   takeBack(): void;
   abandon(): void;

@@ -33,7 +33,11 @@ const NONE: readonly never[] = [];
 /** Timers that were due before their method had ended, with the time of that end. */
 const setLateAt = new WeakMap<Timer, number>();
 
-type ScheduledObject = RunHost & { readonly loaded: LoadedState | null };
+interface ScheduledActivation {
+  readonly object: RunHost & { readonly host: ObjectHost };
+  readonly loaded: LoadedState;
+  readonly isClosed: boolean;
+}
 
 /** What the clock is set for. */
 interface Armed {
@@ -46,9 +50,9 @@ interface Armed {
 
 export class ScheduleRunner implements SendingObject {
   readonly host: ObjectHost;
-  readonly #object: ScheduledObject;
-  /** That of the loaded state. */
-  #schedule: Schedule | null = null;
+  readonly #activation: ScheduledActivation;
+  readonly #object: RunHost;
+  readonly #loaded: LoadedState;
   #armed: Armed | null = null;
   #senders: Map<Channel, ChannelSender> | null = null;
   /** By the receivers' keyspace. */
@@ -60,9 +64,15 @@ export class ScheduleRunner implements SendingObject {
   #surveyAt = 0;
   #loadedAt = 0;
 
-  constructor(host: ObjectHost, object: ScheduledObject) {
-    this.host = host;
-    this.#object = object;
+  constructor(activation: ScheduledActivation) {
+    this.host = activation.object.host;
+    this.#activation = activation;
+    this.#object = activation.object;
+    this.#loaded = activation.loaded;
+  }
+
+  get #schedule(): Schedule | null {
+    return this.#loaded.schedule;
   }
 
   get name(): string {
@@ -70,9 +80,7 @@ export class ScheduleRunner implements SendingObject {
   }
 
   get waiting(): WaitingWork {
-    const loaded = this.#object.loaded!;
-    this.#scheduleOf(loaded);
-    return new WaitingWork(this.host, loaded);
+    return new WaitingWork(this.host, this.#loaded);
   }
 
   /** Whether the time has come for its next timer or its wake. */
@@ -119,25 +127,26 @@ export class ScheduleRunner implements SendingObject {
 
   // The steps of a task
 
-  isObsolete(task: Task, { schedule }: LoadedState): boolean {
+  isObsolete(task: Task): boolean {
+    const schedule = this.#schedule;
     if (task.kind === "timer" && task.timer.isWork) return schedule?.work.all.has(task.timer.id) !== true;
     if (task.kind === "timer") return task.timer.id !== schedule?.timers.get(task.timer.name)?.id;
     return task.kind === "update" && task.schedule !== schedule;
   }
 
   /** Returns the task's run, or the answer to commit if it runs no method. */
-  begin(task: Task, loaded: LoadedState): Run | Answer {
+  begin(task: Task): Run | Answer {
     if (task.kind === "update") task.change();
     if (task.kind === "update" || task.kind === "due") return AGAIN;
-    if (task.kind === "call" && task.request.kind === "message") return this.#receive(task, loaded);
+    if (task.kind === "call" && task.request.kind === "message") return this.#receive(task);
     // A timer may ring long after it was due, and calls with so old a stamp would be refused.
-    return this.#run(task.id, task.kind === "timer" && task.timer.name !== ALARM ? null : task.stamp, loaded);
+    return this.#run(task.id, task.kind === "timer" && task.timer.name !== ALARM ? null : task.stamp);
   }
 
   /** A generator outlasts other runs, and has to see a schedule that one of them begins. */
-  beginGenerator(id: string, loaded: LoadedState): Run {
-    this.#scheduleOf(loaded);
-    return this.#run(id, null, loaded);
+  beginGenerator(id: string): Run {
+    this.#loaded.needSchedule();
+    return this.#run(id, null);
   }
 
   /** The method of a timer or a message; null for other tasks. Throws what fails the run. */
@@ -167,61 +176,56 @@ export class ScheduleRunner implements SendingObject {
   }
 
   /** `error`: null if the run has returned. Returns the answer to a message, and null for other tasks. */
-  onEnded(task: Task, run: Run, loaded: LoadedState, error: ErrorRecord | null): Answer | null {
-    loaded.schedule?.forgetTime(run.cause);
+  onEnded(task: Task, run: Run, error: ErrorRecord | null): Answer | null {
+    this.#schedule?.forgetTime(run.cause);
     if (error === null) {
-      this.#saveTimers(run, loaded);
-      this.#saveMessages(run, loaded);
-      this.#saveWork(run, loaded);
+      this.#saveTimers(run);
+      this.#saveMessages(run);
+      this.#saveWork(run);
     } else if (task.kind === "timer") this.#retry(task.timer, run, error);
-    return run.delivery === null ? null : answerOf(this.#scheduleOf(loaded).inbox.add(run.delivery, error));
+    return run.delivery === null
+      ? null
+      : answerOf(this.#loaded.needSchedule().inbox.add(run.delivery, error));
   }
 
   /** Stores the time of a run that has not ended, for a second run. Returns a task for the commit. */
-  keepTime(run: Run, loaded: LoadedState): Task {
-    this.#scheduleOf(loaded).keepTime(run.cause, run.startedAt);
+  keepTime(run: Run): Task {
+    this.#loaded.needSchedule().keepTime(run.cause, run.startedAt);
     return this.updateTask(() => undefined);
   }
 
   /** Adds the schedule's changes to those of a task that ends. */
-  save(loaded: LoadedState, fields: Fields): void {
+  save(fields: Fields): void {
+    const loaded = this.#loaded;
     // The hash of a blank object expires, with all its garbage.
     const hasUpkeep =
       (this.#object.tables?.upkeep.isDue === true && !loaded.isBlank) || loaded.tables?.backlog !== undefined;
-    const schedule = hasUpkeep ? this.#scheduleOf(loaded) : loaded.schedule;
+    const schedule = hasUpkeep ? this.#loaded.needSchedule() : loaded.schedule;
     if (schedule === null) return;
     schedule.hasUpkeep = hasUpkeep;
     if (schedule.work.all.size > 0) loaded.raiseFormat(fields);
-    if (schedule.waiting.size > 0) new WaitingWork(this.host, loaded).prune();
-    if (this.host.time() >= this.#surveyAt) this.#survey(loaded);
+    if (schedule.waiting.size > 0) this.waiting.prune();
+    if (this.host.time() >= this.#surveyAt) this.#survey();
     schedule.save(fields, this.host.time(), () => this.#newId());
     this.#arm();
   }
 
-  onCommitted(task: Task, progress: Progress): void {
-    if (task.kind === "due" && !needsEntry(task.id, progress))
-      this.host.dueIndex.remove({ object: this.name, id: task.id });
-  }
-
-  onLoaded(loaded: LoadedState): void {
-    const { schedule } = loaded;
-    this.onUnloaded();
-    this.#schedule = schedule;
+  /** Takes up what a load has found. */
+  resume(): void {
+    const schedule = this.#schedule;
     this.#loadedAt = this.host.time();
     if (schedule === null) return;
     scheduleMissedEndings(this.host, schedule);
     this.#arm();
     for (const channel of schedule.sent.channels.values()) this.#dispatch(channel);
     this.waiting.prune();
-    this.#survey(loaded);
+    this.#survey();
     this.#commitNotes();
   }
 
-  onUnloaded(): void {
+  close(): void {
     this.#disarm();
     for (const sender of this.#senders?.values() ?? []) sender.withdraw();
-    this.#schedule = this.#senders = this.#windows = null;
-    this.#paused = NONE;
   }
 
   /** The task cannot run for long. Notes that if it is stored work, and lets the other timers ring meanwhile. */
@@ -235,33 +239,34 @@ export class ScheduleRunner implements SendingObject {
     this.#commitNotes();
   }
 
-  #survey(loaded: LoadedState): void {
+  #survey(): void {
     this.#surveyAt = this.host.time() + SURVEY_EVERY_MS;
-    new WaitingWork(this.host, loaded).survey(this.#object.tables?.declared);
+    this.waiting.survey(this.#object.tables?.declared);
   }
 
   /** Later, since the object is in the middle of a step. */
   #commitNotes(): void {
     queueMicrotask(() => {
-      if (this.#schedule?.hasChanged === true) void this.update(() => undefined);
+      if (!this.#activation.isClosed && this.#schedule?.hasChanged === true)
+        void this.update(() => undefined);
     });
   }
 
-  #run(id: string, stamp: number | null, { schedule }: LoadedState): Run {
-    return new Run(this.#object, { id, stamp }, this.host.time(), schedule);
+  #run(id: string, stamp: number | null): Run {
+    return new Run(this.#object, { id, stamp }, this.host.time(), this.#schedule);
   }
 
   // Messages
 
-  #receive(task: CallTask, loaded: LoadedState): Run | Answer {
-    const { inbox } = this.#scheduleOf(loaded);
+  #receive(task: CallTask): Run | Answer {
+    const { inbox } = this.#loaded.needSchedule();
     try {
       const body = bodyOf(task.args!);
       if (!("sequence" in body)) {
         inbox.release(body);
         return answerOf({ kind: "done" });
       }
-      const verdict = inbox.verdictOn(body, loaded.replies.horizon);
+      const verdict = inbox.verdictOn(body, this.#loaded.replies.horizon);
       if (verdict !== null) return answerOf(verdict);
       const cause = `message ${body.origin} ${body.sequence}`;
       const delay =
@@ -270,7 +275,7 @@ export class ScheduleRunner implements SendingObject {
       if (body.awaitsMethod) this.host.definition.checkMethod(body.method);
       if (body.awaitsMethod && task.verdict instanceof KvorumError && task.verdict.code === "incompatible")
         throw task.verdict;
-      const run = this.#run(cause, null, loaded);
+      const run = this.#run(cause, null);
       run.delivery = body;
       run.onBehalfOf = body.onBehalfOf;
       return run;
@@ -280,9 +285,9 @@ export class ScheduleRunner implements SendingObject {
     }
   }
 
-  #saveMessages({ messageDraft }: Run, loaded: LoadedState): void {
+  #saveMessages({ messageDraft }: Run): void {
     if (messageDraft === null) return;
-    const { sent, timers } = this.#scheduleOf(loaded);
+    const { sent, timers } = this.#loaded.needSchedule();
     for (const id of messageDraft.discarded) {
       sent.discard(id);
       timers.remove(timerOfRefused(id));
@@ -359,29 +364,29 @@ export class ScheduleRunner implements SendingObject {
     if (next !== null) this.#dispatch(next);
   }
 
-  #saveWork({ workDraft, isErasurePending }: Run, loaded: LoadedState): void {
+  #saveWork({ workDraft, isErasurePending }: Run): void {
     if (workDraft === null || isErasurePending) return;
     const { started, cancelled } = workDraft;
     for (const work of started) {
       if (cancelled.has(work.id) && !this.host.definition.endings.has(work.method)) continue;
-      startWork(this.host, this.#scheduleOf(loaded), work);
-      loaded.isBlank = false;
+      startWork(this.host, this.#loaded.needSchedule(), work);
+      this.#loaded.isBlank = false;
     }
-    for (const id of cancelled) endWork(this.host, this.#scheduleOf(loaded), id, { outcome: "cancelled" });
+    for (const id of cancelled) endWork(this.host, this.#loaded.needSchedule(), id, { outcome: "cancelled" });
     workDraft.reset();
   }
 
   // Timers
 
-  #saveTimers({ timerDraft, isErasurePending }: Run, loaded: LoadedState): void {
+  #saveTimers({ timerDraft, isErasurePending }: Run): void {
     if (timerDraft === null || isErasurePending) return;
     for (const [name, timer] of timerDraft.changes) {
-      if (timer === null) loaded.schedule?.timers.remove(name);
+      if (timer === null) this.#schedule?.timers.remove(name);
       else {
         const [saved, now] = [{ ...timer, id: this.#newId() }, this.host.time()];
         if (saved.at < now) setLateAt.set(saved, now);
-        this.#scheduleOf(loaded).timers.set(saved);
-        loaded.isBlank = false;
+        this.#loaded.needSchedule().timers.set(saved);
+        this.#loaded.isBlank = false;
       }
     }
   }
@@ -439,10 +444,6 @@ export class ScheduleRunner implements SendingObject {
   #disarm(): void {
     this.#armed?.handle.cancel();
     this.#armed = null;
-  }
-
-  #scheduleOf(loaded: LoadedState): Schedule {
-    return (this.#schedule = loaded.needSchedule());
   }
 
   updateTask(change: () => void): Task {

@@ -17,7 +17,7 @@ import {
   type ObjectHost,
   type Task,
 } from "./tasks.ts";
-import type { TasksAside, Wait } from "./waits.ts";
+import { TasksAside, type Wait } from "./waits.ts";
 
 /** A circle among more calls than this ends by their timeouts. */
 const MAX_WAITERS = 256;
@@ -39,12 +39,11 @@ export interface QueueOwner {
 const isFirstTry = (task: Task): boolean => task.kind === "timer" && !task.timer.isWork && !task.verdict;
 
 export class TaskQueue {
-  /** Reads are among them only while the object is not loaded. */
-  waiting: Task[] = [];
   /** Why none of them starts, although no method runs. */
   wait: Wait | null = null;
-  aside: TasksAside | null = null;
   readonly #object: QueueOwner;
+  #waiting: Task[] = [];
+  #aside: TasksAside | null = null;
   /** The tasks that wait, run or commit, by id. Null without any, since most objects of a server are idle. */
   #open: Map<string, Task> | null = null;
   #reads: CallTask[] | null = null;
@@ -60,8 +59,13 @@ export class TaskQueue {
     this.#object = object;
   }
 
+  /** Reads are among them only while the object is not loaded. */
+  get waiting(): readonly Task[] {
+    return this.#waiting;
+  }
+
   get isIdle(): boolean {
-    return this.#open === null && this.waiting.length === 0 && this.aside === null;
+    return this.#open === null && this.#waiting.length === 0 && this.#aside === null;
   }
 
   /** The calls whose method has yet to start, including reads and those that are set aside. */
@@ -101,15 +105,17 @@ export class TaskQueue {
 
   /** A caller that has filled the queue does not lock the others out. */
   #hasRoomFor(task: Task): boolean {
-    const count = task.kind === "call" && task.isRead ? (this.#open?.size ?? 0) : this.waiting.length;
+    const count = task.kind === "call" && task.isRead ? (this.#open?.size ?? 0) : this.#waiting.length;
     if (count < MAX_QUEUED_CALLS) return true;
     return (
-      count < 2 * MAX_QUEUED_CALLS && task.kind === "call" && this.#order?.passes(this.waiting, task) === true
+      count < 2 * MAX_QUEUED_CALLS &&
+      task.kind === "call" &&
+      this.#order?.passes(this.#waiting, task) === true
     );
   }
 
   #enqueue(task: Task): void {
-    const { waiting } = this;
+    const waiting = this.#waiting;
     if (waiting.length < LONG_QUEUE) this.#order = null;
     if (task.kind === "timer" && !task.timer.isWork && this.#now <= (this.#timersEndAt ?? Infinity))
       insertTimer(waiting, task, (other) => this.#cameAfter(task.readyAt ?? task.timer.at, other));
@@ -120,23 +126,41 @@ export class TaskQueue {
 
   /** The task whose turn it is, which is then the first. */
   next(): Task {
-    if (this.waiting.length >= LONG_QUEUE) this.#order?.giveTurn(this.waiting, this.#now);
-    return this.waiting[0]!;
+    if (this.#waiting.length >= LONG_QUEUE) this.#order?.giveTurn(this.#waiting, this.#now);
+    return this.#waiting[0]!;
   }
 
   /** Has the task, or its waiting copy, be the next. False if that is open, but does not wait here. */
   putFirst(task: Task): boolean {
     if (!this.has(task)) this.admit(task);
-    const at = this.waiting.findLastIndex(({ id }) => id === task.id);
-    if (at > 0) this.waiting.unshift(...this.waiting.splice(at, 1));
+    const at = this.#waiting.findLastIndex(({ id }) => id === task.id);
+    if (at > 0) this.#waiting.unshift(...this.#waiting.splice(at, 1));
     return at >= 0;
   }
 
+  /** Has tasks that were taken out run before all others, in this order. */
+  putBack(tasks: readonly Task[]): void {
+    if (tasks.length > 0) this.#waiting = [...tasks, ...this.#waiting];
+  }
+
+  /** Takes a task out without settling it. False if it does not wait here. */
+  remove(task: Task): boolean {
+    const at = this.#waiting.indexOf(task);
+    if (at === 0) this.#waiting.shift();
+    else if (at > 0) this.#waiting.splice(at, 1);
+    return at >= 0;
+  }
+
+  /** Settles all that wait. */
+  turnAway(answerTo: (task: Task) => Answer): void {
+    for (const task of this.#waiting.splice(0)) this.settle(task, answerTo(task));
+  }
+
   /** Takes out a waiting task in order to start it. */
-  take(at: number): Task {
-    const task = at === 0 ? this.waiting.shift()! : this.waiting.splice(at, 1)[0]!;
+  take(task: Task): Task {
+    this.remove(task);
     this.#order?.onStart(task, this.#now);
-    if (task.kind === "timer") this.#timersEndAt ??= endOfTimers(this.waiting, this.#now);
+    if (task.kind === "timer") this.#timersEndAt ??= endOfTimers(this.#waiting, this.#now);
     else this.#timersEndAt = null;
     return task;
   }
@@ -176,7 +200,7 @@ export class TaskQueue {
   /** Judges the waiting tasks anew, after an attempt to load. */
   admitAgain(): void {
     const now = this.#object.host.caller.driver.clock.now();
-    const tasks = this.waiting.splice(0);
+    const tasks = this.#waiting.splice(0);
     this.#lastReads = null;
     for (const { id } of tasks) this.#open?.delete(id);
     for (const task of tasks) {
@@ -189,7 +213,7 @@ export class TaskQueue {
   /** A `delete` that may run before the other tasks. One with an idempotency key would need a look-up first. */
   dueDeletion(loaded: LoadedState): CallTask | undefined {
     const now = this.#object.host.caller.driver.clock.now();
-    const calls = this.waiting.filter((task) => task.kind === "call");
+    const calls = this.#waiting.filter((task) => task.kind === "call");
     return calls.find(
       (task) =>
         task.request.kind === "delete" &&
@@ -200,10 +224,20 @@ export class TaskQueue {
     );
   }
 
+  /** Lets others pass the task, and the later ones of its sender. `onOver` is called if the wait ends by itself. */
+  setAside(task: Task, wait: Wait, onOver: () => void): void {
+    (this.#aside ??= new TasksAside(this.#object.host, this.#object.name)).add(task, wait, onOver);
+  }
+
+  /** Null unless an earlier task of its sender is set aside. */
+  waitBehind(task: Task): Wait | null {
+    return this.#aside?.waitOf(task) ?? null;
+  }
+
   takeAside(): Task[] {
-    const { aside } = this;
-    this.aside = null;
-    return aside?.close() ?? [];
+    const tasks = this.#aside?.close() ?? [];
+    this.#aside = null;
+    return tasks;
   }
 
   takeReads(): CallTask[] | null {

@@ -13,7 +13,6 @@ import type { Schedule } from "../schedule/schedule.ts";
 import type { SocketConnection, SocketHook } from "./socket-connection.ts";
 import type { Backend } from "../base/backend.ts";
 import type { IdempotencyKey } from "../storage/kept-replies.ts";
-import type { LoadedState } from "../storage/loaded-state.ts";
 import type { CallIdentity } from "../storage/replies.ts";
 import type { Timer } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
@@ -67,7 +66,7 @@ export interface CallTask extends Queued, CallIdentity {
 /** A generator's turn to run up to its next `yield`, or what it has changed on the way. */
 export interface StepTask extends Queued<null> {
   readonly kind: "step";
-  readonly start: (loaded: LoadedState) => void;
+  readonly start: () => void;
   readonly onRefused: () => void;
   /** A step waits for it, so it passes the methods that wait for that step. */
   readsTables?: true;

@@ -179,21 +179,20 @@ export class ObjectSockets {
     return move && this.#host.caller.driver.clock.now() <= move.deadline ? move : null;
   }
 
-  /** Takes the next task that is to run before the move. Begins to close the sockets after the backlog. */
-  takeBeforeMove(queue: Task[], isAllCommitted: boolean): Task | undefined {
+  /** The next task that is to run before the move. Begins to close the sockets after the backlog. */
+  nextBeforeMove(queue: readonly Task[], isAllCommitted: boolean): Task | undefined {
     const move = this.#move;
     if (move === null) return undefined;
-    const at = queue.findIndex((task) => {
+    const next = queue.find((task) => {
       const connection = connectionOf(task);
       return connection !== null && move.connections.has(connection);
     });
-    const next = queue[at];
     if (move.backlog !== null && (next === undefined || !move.backlog.has(next))) {
       if (!isAllCommitted) return undefined;
       move.backlog = null;
       for (const connection of move.connections) connection.closeForMove();
     }
-    return next === undefined || connectionOf(next)!.indexing ? undefined : queue.splice(at, 1)[0];
+    return next === undefined || connectionOf(next)!.indexing ? undefined : next;
   }
 
   dropAll(reason: "moved" | "failed"): void {

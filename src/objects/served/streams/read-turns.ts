@@ -23,11 +23,14 @@ interface Listener {
 
 export class ReadTurns {
   readonly #object: StreamingObject;
+  /** The turns that are under way in its object. */
+  readonly #reads: Set<object>;
   readonly #listener: Listener;
   #turn: Turn | null = null;
 
-  constructor(object: StreamingObject, listener: Listener) {
+  constructor(object: StreamingObject, reads: Set<object>, listener: Listener) {
     this.#object = object;
+    this.#reads = reads;
     this.#listener = listener;
   }
 
@@ -54,8 +57,7 @@ export class ReadTurns {
   }
 
   #queued(): Turn {
-    const object = this.#object;
-    const { reads } = object.generators!;
+    const [object, reads] = [this.#object, this.#reads];
     let begin!: () => void;
     const begun = new Promise<void>((resolve) => (begin = resolve));
     const start = (): void => {

@@ -4,7 +4,7 @@ import type { InContext } from "../../../client/process/contexts.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { GeneratorRun, type Step } from "../../classes/generator-run.ts";
 import { dataGetters } from "../../state/patches/adoption.ts";
-import type { StreamingObject } from "./streaming-object.ts";
+import type { StreamingActivation, StreamingObject } from "./streaming-object.ts";
 import type { Run } from "../owner/run.ts";
 import { type CallTask, stepTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -80,10 +80,9 @@ export class WritingSource implements Source, Writer {
   protected readonly object: StreamingObject;
   readonly #call: WritingCall;
   readonly #fail: (error: unknown) => void;
-  readonly #generators: Generators;
   /** Null before the first step, so that the stream outlasts a reload until then. */
   protected started: {
-    readonly loaded: LoadedState;
+    readonly activation: StreamingActivation;
     readonly run: Run;
     readonly generator: GeneratorRun;
   } | null = null;
@@ -99,14 +98,18 @@ export class WritingSource implements Source, Writer {
     this.object = object;
     this.#call = call;
     this.#fail = fail;
-    this.#generators = object.generators ??= new Generators(object.host);
+  }
+
+  /** Only once it has started. */
+  get #generators(): Generators {
+    return this.started!.activation.generators!;
   }
 
   step(cancels: boolean): Promise<Step> {
     return new Promise((resolve) => {
-      const start = (loaded: LoadedState): void => {
+      const start = (): void => {
         this.object.queue.settle(task, null);
-        if (!this.hasEnded) resolve(this.#step(loaded, cancels || this.isCancelled));
+        if (!this.hasEnded) resolve(this.#step(cancels || this.isCancelled));
       };
       const task = stepTask(this.object.host, start, () => this.interrupt("its object has left the server"));
       this.object.add(task);
@@ -129,9 +132,9 @@ export class WritingSource implements Source, Writer {
   }
 
   end(): void {
-    const generators = this.#generators;
     this.hasEnded = true;
     if (this.started === null) return;
+    const generators = this.#generators;
     const { run, generator } = this.started;
     run.hasEnded = run.isAborted = true;
     generators.all.delete(this);
@@ -141,8 +144,8 @@ export class WritingSource implements Source, Writer {
     this.#leaveStep();
   }
 
-  async #step(loaded: LoadedState, cancels: boolean): Promise<Step> {
-    const { run, generator } = (this.started ??= this.#start(loaded));
+  async #step(cancels: boolean): Promise<Step> {
+    const { activation, run, generator } = (this.started ??= this.#start(this.object.activation!));
     this.#generators.stepping.add(this);
     run.renew(this.object.host.time());
     try {
@@ -163,18 +166,19 @@ export class WritingSource implements Source, Writer {
       // Also without a write: it may have changed a byte array, or an object that the state has copied.
       if (this.begin()) this.commit();
       if (!this.hasEnded)
-        this.#committed = this.object.loaded === loaded ? this.object.committed() : Promise.resolve(false);
+        this.#committed = activation.isClosed ? Promise.resolve(false) : this.object.committed();
       this.#leaveStep();
     }
   }
 
-  #start(loaded: LoadedState) {
+  #start(activation: StreamingActivation) {
     const { id, method, args, attempt = 0 } = this.#call;
-    const run = this.object.scheduleRunner.beginGenerator(id, loaded);
+    const generators = (activation.generators ??= new Generators(this.object.host));
+    const run = activation.scheduleRunner.beginGenerator(id);
     run.attempt = attempt;
     run.setCaller(this.#call);
     this.callerReads.watch(run);
-    if (run.tableDraft !== null) this.openTables(run.tableDraft);
+    if (run.tableDraft !== null) this.openTables(run.tableDraft, generators);
     run.beforeEffect = () => {
       if (!this.admitsEffect())
         throw new KvorumError(
@@ -184,11 +188,11 @@ export class WritingSource implements Source, Writer {
       this.hasEffects = true;
     };
     const beforeWrite = (): void => void this.begin();
-    this.#generators.all.add(this);
+    generators.all.add(this);
     return {
-      loaded,
+      activation,
       run,
-      generator: new GeneratorRun(loaded.state.graph, {
+      generator: new GeneratorRun(activation.loaded.state.graph, {
         definition: run.definition,
         method,
         args,
@@ -198,9 +202,8 @@ export class WritingSource implements Source, Writer {
     };
   }
 
-  protected openTables(draft: TableDraft): void {
-    const generators = this.#generators;
-    const turns = new ReadTurns(this.object, {
+  protected openTables(draft: TableDraft, generators: Generators): void {
+    const turns = new ReadTurns(this.object, generators.reads, {
       onPause: () => {
         // Waiting for an index is part of a read, and no pause of the generator's own.
         if (draft.readsUnderWay === 0) draft.objects.onPause();
@@ -251,14 +254,14 @@ export class WritingSource implements Source, Writer {
 
   commitUntrapped(): void {
     const { run, generator } = this.started!;
-    if (this.object.runner.running !== null || this.started!.loaded.state.graph.isOpen) return;
+    if (this.object.runner.running !== null || this.started!.activation.loaded.state.graph.isOpen) return;
     if (!generator.hasUntrappedWrites && run.tableDraft?.objects.hasChanges !== true) return;
     generator.begin();
     this.commit();
   }
 
   commit(): void {
-    const { loaded, run, generator } = this.started!;
+    const { activation, run, generator } = this.started!;
     // A trigger that calls another object waits for commits, and must not end its own.
     if (run.tableDraft?.isInTrigger === true) return;
     this.#generators.writer = null;
@@ -270,14 +273,14 @@ export class WritingSource implements Source, Writer {
         // Another generator may have changed the row, and then its other changes belong into the same commit.
         this.object.commitQueue.hold(this.object.host.caller.driver);
       }
-      if (this.object.tables?.hasTriggers === true && this.hasEffects) {
+      if (activation.tables?.hasTriggers === true && this.hasEffects) {
         this.#generators.writer = this;
         generator.include((instance) => run.tableDraft!.triggers.run(instance));
         this.#generators.writer = null;
       }
       const { patch, undo } = generator.commit();
       if (patch === null && !this.hasEffects && run.effects.length === 0) return;
-      const outcome = this.object.runner.finish(stepTask(this.object.host), run, loaded, {
+      const outcome = this.object.runner.finish(stepTask(this.object.host), run, activation, {
         ok: true,
         result: "",
         patch,
@@ -291,7 +294,7 @@ export class WritingSource implements Source, Writer {
     this.hasEffects = false;
     // The call that ends a shared step commits it, and the step then commits once more.
     if (run.hasEnded) run.erases = false;
-    this.position = loaded.calls;
+    this.position = activation.loaded.calls;
     run.renew(this.object.host.time());
   }
 

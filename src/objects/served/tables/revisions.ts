@@ -16,7 +16,7 @@ import { allEntriesOf, bytesOfRow, copyOf, idsInUse, type Text, tooLarge } from 
 import { Counts } from "./counts.ts";
 import { compare, contains, successor } from "./order.ts";
 import { RowCache } from "./row-cache.ts";
-import { readConfirmed, SupersededError, type LoadedTables, type TableOwner } from "./stored-fields.ts";
+import { readConfirmed, SupersededError, type TableOwner, type TablesActivation } from "./stored-fields.ts";
 
 /** The fields of one request. With rows of the largest size, its answer still fits into a reply. */
 export const MAX_FIELDS_PER_READ = 100;
@@ -103,7 +103,7 @@ export class Revisions {
   /** The runs that keep an earlier revision. */
   readonly readers = new Set<{ readonly revision: Revision }>();
   readonly #owner: TableOwner;
-  readonly #loaded: LoadedTables;
+  readonly #activation: TablesActivation;
   readonly #counts = new Counts();
   readonly #waiting: WaitingCalls;
   readonly #cache = new RowCache();
@@ -116,11 +116,11 @@ export class Revisions {
   #firstReadable = 0;
   #lastDrop = 0;
 
-  constructor(owner: TableOwner, loaded: LoadedTables, waiting: WaitingCalls) {
+  constructor(activation: TablesActivation, waiting: WaitingCalls) {
     this.#waiting = waiting;
-    this.#owner = owner;
-    this.#loaded = loaded;
-    const stored = copyOf(loaded.tables);
+    this.#owner = activation.object;
+    this.#activation = activation;
+    const stored = copyOf(activation.loaded.tables);
     this.latest = { stored, ready: null, next: null, reading: new Map() };
   }
 
@@ -192,14 +192,14 @@ export class Revisions {
           if (texts[unread.length + at] === null) step.changes.set(field, [null, marked[at]!.before ?? ""]);
         return complete();
       });
-      this.#loaded.saveAfter(revision.ready);
+      this.#activation.loaded.saveAfter(revision.ready);
     }
     stored.revision = previous.stored.revision + 1;
     if (stored.garbage.some((id) => idsInUse(previous.stored).includes(id))) this.#lastDrop = stored.revision;
     previous.next = step;
     this.#uncommitted.push(step);
     this.latest = revision;
-    this.#loaded.tables = stored;
+    this.#activation.loaded.tables = stored;
   }
 
   /** Gives up the revisions that have dropped tables, unless a run still keeps one. Returns whether it has. */
@@ -220,7 +220,7 @@ export class Revisions {
   }
 
   get isLoaded(): boolean {
-    return this.#owner.loaded === this.#loaded;
+    return !this.#activation.isClosed;
   }
 
   /** Resolves when the latest revision is committed. */
@@ -350,7 +350,7 @@ export class Revisions {
   #ask<R>(call: Call<R>, confirms: boolean): Promise<R> {
     return this.#owner.paceRead(
       confirms
-        ? readConfirmed(this.#owner, this.#loaded, call)
+        ? readConfirmed(this.#activation, call)
         : this.#owner.store.read(call).then(([, result]) => result),
     );
   }

@@ -8,7 +8,7 @@ import { refusal } from "../../state/errors.ts";
 import type { Backend } from "../base/backend.ts";
 
 /** The loaded state of an object, as its tables use it. */
-export interface LoadedTables {
+interface LoadedTables {
   tables: StoredTables | undefined;
   saveAfter(ready: Promise<void>): void;
 }
@@ -22,10 +22,16 @@ export interface TableOwner {
     isWorthRewriting(garbage: readonly number[]): Promise<boolean>;
     read<R>(call: Call<R>): Promise<readonly [version: number, R]>;
   };
-  readonly loaded: LoadedTables | null;
   paceRead<R>(read: Promise<R>): Promise<R>;
   committed(): Promise<boolean>;
-  confirm(loaded: LoadedTables): Promise<boolean>;
+}
+
+/** One load of that object. */
+export interface TablesActivation {
+  readonly object: TableOwner;
+  readonly loaded: LoadedTables;
+  readonly isClosed: boolean;
+  confirm(): Promise<boolean>;
 }
 
 /** What a run has seen no longer exists. One that only reads begins again. */
@@ -36,17 +42,18 @@ export class SupersededError extends KvorumError {
   }
 }
 
-export async function readConfirmed<R>(owner: TableOwner, loaded: LoadedTables, call: Call<R>): Promise<R> {
+export async function readConfirmed<R>(activation: TablesActivation, call: Call<R>): Promise<R> {
+  const { object: owner } = activation;
   const { store, backend } = owner;
-  while (owner.loaded === loaded) {
+  while (!activation.isClosed) {
     const wasAbsent = store.version % 2 === 1;
     try {
       const [found, result] = await store.read(call);
       // Versions only grow, and no commit of this owner can follow another's.
       const isOwn = (): boolean =>
-        owner.loaded === loaded && (found % 2 === 1 ? wasAbsent : found <= store.version);
+        !activation.isClosed && (found % 2 === 1 ? wasAbsent : found <= store.version);
       if (isOwn() || ((await owner.committed()) && isOwn())) return result;
-      await owner.confirm(loaded);
+      await activation.confirm();
     } catch (error) {
       if (!isTransient(error) || backend.caller.driver.closed) throw error;
       await backend.caller.driver.sleep(RETRY_MS);

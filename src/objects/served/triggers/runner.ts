@@ -5,7 +5,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { ObjectState } from "../../classes/object-state.ts";
 import type { Applied } from "../../state/calls/applied.ts";
 import { recordOf, refusal } from "../../state/errors.ts";
-import type { StreamingObject } from "../streams/streaming-object.ts";
+import type { StreamingActivation, StreamingObject } from "../streams/streaming-object.ts";
 import { type StepTask, stepTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { copyOf, named } from "../tables/catalog.ts";
@@ -43,6 +43,7 @@ export class TriggerRunner implements Triggers {
   /** Whether a step of the backlog is running. No other task starts meanwhile. */
   hasTurn = false;
   failure: Error | null = null;
+  readonly #activation: StreamingActivation;
   readonly #object: StreamingObject;
   readonly #loaded: LoadedState;
   /** The changes whose triggers have yet to run, with the state and the id of the table that they were made on. */
@@ -52,14 +53,15 @@ export class TriggerRunner implements Triggers {
   readonly #paces = new Map<string, Pace>();
   #erased: ErasedState | null = null;
 
-  constructor(object: StreamingObject, loaded: LoadedState) {
-    this.#object = object;
-    this.#loaded = loaded;
+  constructor(activation: StreamingActivation) {
+    this.#activation = activation;
+    this.#object = activation.object;
+    this.#loaded = activation.loaded;
   }
 
   get #tables(): ObjectTables {
-    if (this.#object.loaded !== this.#loaded || this.#object.host.caller.driver.closed) throw superseded();
-    return this.#object.tables!;
+    if (this.#activation.isClosed || this.#object.host.caller.driver.closed) throw superseded();
+    return this.#activation.tables!;
   }
 
   get #stored(): StoredTables {
@@ -73,10 +75,10 @@ export class TriggerRunner implements Triggers {
     erased?: ErasedState,
     passes?: StepTask["passes"],
   ): void {
-    const [{ host, scheduleRunner, runner }, loaded] = [this.#object, this.#loaded];
+    const [{ host, runner }, loaded] = [this.#object, this.#loaded];
     const task = stepTask(host);
     task.passes = passes;
-    const run = scheduleRunner.beginGenerator(task.id, loaded);
+    const run = this.#activation.scheduleRunner.beginGenerator(task.id);
     const draft = run.tableDraft!.triggers;
     let outcome!: Applied;
     const settle = (instance: object): null => {
@@ -94,7 +96,7 @@ export class TriggerRunner implements Triggers {
       Object.assign(run.tableDraft!.triggers, { stored: draft.stored, marks: draft.marks, pieces });
     }
     if (draft.stored !== null) this.#tables.upkeep.steps.add(task);
-    outcome = runner.finish(task, run, loaded, outcome);
+    outcome = runner.finish(task, run, this.#activation, outcome);
     if (!outcome.ok) throw outcome.thrown;
   }
 
@@ -119,7 +121,7 @@ export class TriggerRunner implements Triggers {
   }
 
   pending(): Promise<void> | null {
-    this.#object.generators?.commitOpen();
+    this.#activation.generators?.commitOpen();
     return this.#holding;
   }
 
@@ -138,7 +140,7 @@ export class TriggerRunner implements Triggers {
           await this.#tables.revisions.latest.ready;
           changes.push(await read());
           this.#isOverdue ||= changes.length >= MAX_HELD_READS && clock.now() > deadline;
-          this.#object.generators?.commitOpen();
+          this.#activation.generators?.commitOpen();
         }
         const [held, { declared }, stored] = [this.#held.splice(0), this.#tables, this.#stored];
         const { state } = held[0]!;
@@ -162,7 +164,7 @@ export class TriggerRunner implements Triggers {
       this.failure = Object.assign(new KvorumError("aborted", problem), { cause });
       if (!(cause instanceof SupersededError))
         this.#object.host.report(this.failure, this.#object.name, passing?.lastTrigger);
-      if (passing?.lastWriter) this.#object.runner.background?.onTriggerFailed(passing.lastWriter.cause);
+      if (passing?.lastWriter) this.#activation.background?.onTriggerFailed(passing.lastWriter.cause);
     }
     this.#holding = null;
     this.#isOverdue = false;
@@ -231,8 +233,8 @@ export class TriggerRunner implements Triggers {
       };
       const task = stepTask(object.host, start, () => reject(superseded()));
       task.backlog = backlog;
-      if (isFirst) object.queue.waiting.unshift(task);
-      else object.queue.waiting.push(task);
+      if (isFirst) object.queue.putBack([task]);
+      else object.queue.admit(task);
       queueMicrotask(() => object.resume());
     });
     try {
@@ -350,7 +352,10 @@ export class TriggerRunner implements Triggers {
       host.caller.driver.clock.now() + delayAfter(++pace.failures, RETRIES),
     );
     host.report(new Error(`In ${JSON.stringify(name)}, ${problem}`, { cause }), name, method);
-    this.#object.scheduleRunner.waiting.noteTrigger({ table, method }, { cause: "failing", reason: problem });
+    this.#activation.scheduleRunner.waiting.noteTrigger(
+      { table, method },
+      { cause: "failing", reason: problem },
+    );
     this.#call(this.#loaded.state, (draft) => (draft.stored = stored));
   }
 

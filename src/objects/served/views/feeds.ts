@@ -18,7 +18,7 @@ import { Instances } from "../../views/instances.ts";
 import { sizeOf } from "../../views/tree.ts";
 import { HEARTBEAT_MS, MAX_CALLERS } from "../network/follow-wire.ts";
 import { returned, threw } from "../network/answers.ts";
-import type { OwnedObject } from "../owner/owned-object.ts";
+import type { OwnedActivation, OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { uniqueId } from "../unique-id.ts";
@@ -41,7 +41,7 @@ const FULL_UPDATE_BYTES = 4 * 1024 * 1024;
 const REFUSED: Outcome = { error: null };
 const NOTHING: Outcome = { tree: null };
 
-export type ViewedObject = OwnedObject & { feeds: Feeds | null };
+type ViewedActivation = OwnedActivation & { feeds: Feeds | null };
 
 /** One view that a page has open. */
 interface Watch {
@@ -101,7 +101,8 @@ function reshapedRows(view: string, table: string): Answer {
 }
 
 export class Feeds {
-  readonly #object: ViewedObject;
+  readonly #activation: ViewedActivation;
+  readonly #object: OwnedObject;
   readonly #loaded: LoadedState;
   readonly #unpin: () => void;
   readonly #feeds = new Map<string, Feed>();
@@ -117,7 +118,9 @@ export class Feeds {
   #needsRound = false;
   #timer: TimerHandle;
 
-  constructor(object: ViewedObject, loaded: LoadedState) {
+  constructor(activation: ViewedActivation) {
+    const { object, loaded } = activation;
+    this.#activation = activation;
     this.#object = object;
     this.#loaded = loaded;
     this.#graph = loaded.state.graph;
@@ -132,7 +135,7 @@ export class Feeds {
     if (!this.#feeds.has(poll.feed) && poll.after === "") {
       if (!isConfirmed) return false;
       const { version } = releaseIn(task.request.signature);
-      const reshaped = [...(this.#object.tables?.declared ?? [])].flatMap(([name, { migrations }]) =>
+      const reshaped = [...(this.#activation.tables?.declared ?? [])].flatMap(([name, { migrations }]) =>
         mayReshape(migrations, version, host.definition.version) ? name : [],
       );
       this.#feeds.set(poll.feed, new Feed(uniqueId(host.caller.driver), reshaped));
@@ -151,14 +154,14 @@ export class Feeds {
   }
 
   close(): void {
-    this.#object.feeds = this.#graph.changed = null;
+    this.#activation.feeds = this.#graph.changed = null;
     this.#timer.cancel();
     this.#unpin();
     for (const id of this.#feeds.keys()) this.#drop(id);
   }
 
   get #isClosed(): boolean {
-    return this.#object.feeds !== this;
+    return this.#activation.feeds !== this;
   }
 
   #continue(feed: Feed, task: CallTask, poll: Poll): void {
@@ -245,7 +248,7 @@ export class Feeds {
 
   /** Brings all watches to one state, and once that is committed, tells the gateways. Resolves to whether it could. */
   async #round(): Promise<boolean> {
-    for (let held; (held = this.#object.tables?.triggers.pending());) await held;
+    for (let held; (held = this.#activation.tables?.triggers.pending());) await held;
     const committed = this.#object.committed();
     const position = this.#loaded.calls;
     const watches = [...this.#feeds.values()].flatMap((feed) => [...feed.watches.values()]);
@@ -315,7 +318,7 @@ export class Feeds {
       if (!feed.wasAsked && feed.task === null) this.#drop(id);
       feed.wasAsked = feed.task !== null;
     }
-    const isCurrent = this.#feeds.size > 0 && (await this.#object.confirm(this.#loaded));
+    const isCurrent = this.#feeds.size > 0 && (await this.#activation.confirm());
     if (this.#isClosed) return;
     if (!isCurrent) return this.close();
     this.#timer = this.#nextHeartbeat();

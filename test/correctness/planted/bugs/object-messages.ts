@@ -54,8 +54,8 @@ export const OBJECT_MESSAGE_BUGS: readonly PlantedBug[] = [
     name: "cancelled-work-has-no-ending",
     breaks: "The ending of cancelled background work does not become due.",
     file: "owner/schedule-runner.ts",
-    find: `endWork(this.host, this.#scheduleOf(loaded), id, { outcome: "cancelled" });`,
-    replace: `this.#scheduleOf(loaded).work.remove(id);`,
+    find: `endWork(this.host, this.#loaded.needSchedule(), id, { outcome: "cancelled" });`,
+    replace: `this.#loaded.needSchedule().work.remove(id);`,
     scenarios: ["background-work"],
   },
   {

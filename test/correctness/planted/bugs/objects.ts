@@ -77,7 +77,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
   {
     name: "served-read-is-not-confirmed",
     breaks: "A server answers a read from its memory, though another has written the object.",
-    file: "live-object.ts",
+    file: "host/activation.ts",
     find: `if (found === known) return true;`,
     replace: `if (found !== null) return true;`,
     scenarios: ["former-owner-reads", "served-objects"],

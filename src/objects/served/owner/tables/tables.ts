@@ -13,7 +13,7 @@ import { IndexWaits } from "./index-waits.ts";
 import { withOwedMigrations } from "../../tables/passes.ts";
 import { Revisions } from "../../tables/revisions.ts";
 import type { RowObjects } from "../../tables/row-objects.ts";
-import { TableMaintenance, type UpkeptObject } from "./upkeep.ts";
+import { TableMaintenance, type UpkeptActivation, type UpkeptObject } from "./upkeep.ts";
 import type { Task } from "../tasks.ts";
 import { predictKeys } from "./prefetch.ts";
 
@@ -21,6 +21,8 @@ interface QueuedObject extends UpkeptObject {
   readonly queue: { readonly waiting: readonly Task[] };
   readonly runner: { readonly running: { readonly task: Task } | null };
 }
+
+type QueuedActivation = UpkeptActivation & { readonly object: QueuedObject };
 
 export class ObjectTables {
   readonly backend: Backend;
@@ -37,30 +39,31 @@ export class ObjectTables {
   readonly #loaded: LoadedState;
 
   /** Null for an object that neither declares nor stores any. */
-  static of(object: QueuedObject, loaded: LoadedState, triggers: () => Triggers): ObjectTables | null {
+  static of(activation: QueuedActivation, triggers: () => Triggers): ObjectTables | null {
+    const { loaded } = activation;
     const declared = tablesIn(loaded.state.graph);
     return declared.size === 0 && loaded.tables === undefined
       ? null
-      : new ObjectTables(object, loaded, declared, triggers());
+      : new ObjectTables(activation, declared, triggers());
   }
 
   private constructor(
-    object: QueuedObject,
-    loaded: LoadedState,
+    activation: QueuedActivation,
     declared: ReadonlyMap<string, TableDeclaration>,
     triggers: Triggers,
   ) {
+    const { object, loaded } = activation;
     this.triggers = triggers;
     this.hasTriggers = [...declared.values()].some(({ onChange }) => onChange !== undefined);
     this.backend = object.backend;
     this.declared = withOwedMigrations(declared, loaded.tables, object.backend.definition.version);
     this.waits = new IndexWaits(object.host.caller.driver.clock.now());
     this.released = loaded.state.graph.audit && new ReleasedRows();
-    this.revisions = new Revisions(object, loaded, {
+    this.revisions = new Revisions(activation, {
       isEmpty: () => object.queue.waiting.length === 0,
       predictKeys: (keys) => predictKeys(object.runner.running?.task, object.queue.waiting, keys),
     });
-    this.upkeep = new TableMaintenance(object, loaded, this.revisions, declared, triggers);
+    this.upkeep = new TableMaintenance(activation, this.revisions, declared, triggers);
     this.#loaded = loaded;
   }
 

@@ -33,7 +33,7 @@ import {
   stepsSince,
 } from "../../tables/revisions.ts";
 import { needsMigration, noteMigration, withMigrated } from "../../tables/row-migration.ts";
-import { SupersededError, type TableOwner } from "../../tables/stored-fields.ts";
+import { SupersededError, type TableOwner, type TablesActivation } from "../../tables/stored-fields.ts";
 
 /** Each step holds up its shard for a few milliseconds. */
 const FIELDS_PER_STEP = 500;
@@ -52,9 +52,14 @@ export interface UpkeptObject extends TableOwner {
   readonly name: string;
   readonly host: ObjectHost;
   readonly commitQueue: CommitQueue;
-  readonly scheduleRunner: { save(loaded: LoadedState, fields: Fields): void };
   /** The driver's time at which a step was last refused. */
   upkeepRefusedAt: Millis;
+}
+
+export interface UpkeptActivation extends TablesActivation {
+  readonly object: UpkeptObject;
+  readonly loaded: LoadedState;
+  readonly scheduleRunner: { save(fields: Fields): void };
 }
 
 export class TableMaintenance {
@@ -62,7 +67,7 @@ export class TableMaintenance {
   /** The tasks of its commits, and of those that work off the backlog of triggers. */
   readonly steps = new WeakSet<Task>();
   readonly #object: UpkeptObject;
-  readonly #loaded: LoadedState;
+  readonly #activation: UpkeptActivation;
   readonly #revisions: Revisions;
   readonly #declared: ReadonlyMap<string, TableDeclaration>;
   /** Where the removal of garbage goes on. A read from its beginning would pass over all tombstones. */
@@ -74,15 +79,14 @@ export class TableMaintenance {
   readonly #triggers: Triggers;
 
   constructor(
-    object: UpkeptObject,
-    loaded: LoadedState,
+    activation: UpkeptActivation,
     revisions: Revisions,
     declared: ReadonlyMap<string, TableDeclaration>,
     triggers: Triggers,
   ) {
     this.#triggers = triggers;
-    this.#object = object;
-    this.#loaded = loaded;
+    this.#object = activation.object;
+    this.#activation = activation;
     this.#revisions = revisions;
     this.#declared = declared;
   }
@@ -158,7 +162,7 @@ export class TableMaintenance {
 
   get isDue(): boolean {
     const hasWork = this.#unfinished !== undefined || this.#revisions.latest.stored.garbage.length > 0;
-    return hasWork && this.#object.loaded === this.#loaded;
+    return hasWork && !this.#activation.isClosed;
   }
 
   async #run(): Promise<void> {
@@ -332,8 +336,8 @@ export class TableMaintenance {
     garbage?: Page["texts"],
     drops?: readonly number[],
   ): void {
-    const [object, loaded] = [this.#object, this.#loaded];
-    if (object.loaded !== loaded) return;
+    const { object, loaded, isClosed } = this.#activation;
+    if (isClosed) return;
     const { driver } = object.host.caller;
     const fields: Fields = new Map();
     for (const write of writes)
@@ -341,7 +345,7 @@ export class TableMaintenance {
         write.marks = marksFor(stored, write.table, write.key, write.table.version);
     this.#revisions.append(stored, writes, fields, garbage);
     this.#triggers.resume();
-    object.scheduleRunner.save(loaded, fields);
+    this.#activation.scheduleRunner.save(fields);
     const task: StepTask = {
       kind: "step",
       id: uniqueId(driver),
