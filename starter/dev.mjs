@@ -34,7 +34,7 @@ function enqueue(step) {
 }
 
 async function stop() {
-  await server?.stop(0).catch(report);
+  await server?.stop({ timeout: 0 }).catch(report);
   await node?.close();
   server = node = undefined;
 }
@@ -54,7 +54,7 @@ async function load() {
   const { startServer } = await runner.import("/server/server.ts");
   const old = server;
   server = await startServer(KVORUM_URL || node, vite.middlewares);
-  await old?.stop(0);
+  await old?.stop({ timeout: 0 });
   console.log(old ? "reloaded the server" : `page:    http://${HOST}:${front.address().port}`);
 }
 

@@ -18,8 +18,7 @@ export async function serve(db: Db, onError: (error: unknown) => void = console.
     },
   });
   /** Lets the running answers finish, and moves the objects to other servers. */
-  const handOver = () =>
-    Promise.all(servers.map((server) => server.drain({ timeout: 20_000 }).catch(onError)));
+  const handOver = () => Promise.all(servers.map((server) => server.drain().catch(onError)));
   return Object.assign(app, { handOver });
 }
 export type App = Awaited<ReturnType<typeof serve>>;

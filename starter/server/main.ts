@@ -19,6 +19,6 @@ http.listen(Number(PORT), HOST, () => console.log(`page: http://${HOST ?? "local
 
 // npm passes Ctrl-C on, so the signal comes twice.
 await new Promise((resolve) => process.on("SIGINT", resolve).on("SIGTERM", resolve));
-await stop(20_000, Number(STOP_DELAY_MS));
+await stop({ delay: Number(STOP_DELAY_MS) });
 if (typeof store !== "string") await store.close();
 process.exit();

@@ -42,17 +42,15 @@ export async function startServer(store: string | EmbeddedNode, pages: Handler) 
 
     /**
      * Fails /health and goes on serving for `delay` ms, so that the load balancer notices. Then it hands pages and
-     * objects over to the other servers. Streams and background work get `timeout` ms to end.
+     * objects over to the other servers, once their streams and background work have ended.
      */
-    const stop = async (timeout = 20_000, delay = 0): Promise<void> => {
+    const stop = async ({ delay = 0, timeout }: { delay?: number; timeout?: number } = {}): Promise<void> => {
       isLeaving = true;
       await sleep(delay);
-      const deadline = Date.now() + timeout;
       http.close();
       await app.drain({ timeout });
-      const rest = { timeout: Math.max(0, deadline - Date.now()) };
       // After a failed handover, the objects move as they do after a crash.
-      await Promise.all(servers.map((server) => server.drain(rest).catch(console.error)));
+      await Promise.all(servers.map((server) => server.drain({ timeout }).catch(console.error)));
       db.close();
     };
     return { http, stop };

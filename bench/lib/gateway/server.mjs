@@ -70,7 +70,7 @@ const orders = {
     drain = async () => {
       server.close();
       await app.drain();
-      await owner?.drain({ timeout: 20_000 });
+      await owner?.drain();
     };
     await once(server.listen({ port, host: HOST, backlog: 4096 }), "listening");
   },

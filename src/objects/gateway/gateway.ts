@@ -7,6 +7,7 @@ import { respond } from "./mounts/fetch.ts";
 import { mount } from "./mounts/node.ts";
 import type { Checked, Exposures, GatewayOptions, Shapes, Visitor } from "./options.ts";
 import type { AppType } from "../protocol/app.ts";
+import { timedDrain } from "../served/drain-time.ts";
 import { checkNames, checkRange, refuseOption } from "./settings.ts";
 import type { Handshake, PageSocket, SocketListener } from "./socket.ts";
 
@@ -90,11 +91,13 @@ export class Gateway<S = unknown, V extends Visitor = Visitor> implements AppTyp
    * Refuses new pages, sends its own to other gateways a few at a time, and closes. Streamed replies may take
    * `timeout` to end. Default 20 000 ms. With `close: false`, `as` goes on working until `close()`.
    */
-  async drain(options: { readonly timeout?: Millis; readonly close?: boolean } = {}): Promise<void> {
+  async drain(
+    options: { readonly timeout?: Millis | undefined; readonly close?: boolean } = {},
+  ): Promise<void> {
     checkNames(options, ["timeout", "close"], "drain");
-    const { timeout = 20_000, close = true } = options;
-    checkRange("timeout", timeout, 0, Infinity);
-    await this.#connections.drain(timeout, close);
+    const { timeout, close = true } = options;
+    if (timeout !== undefined) checkRange("timeout", timeout, 0, Infinity);
+    await timedDrain(this.#connections.core.driver, timeout, (time) => this.#connections.drain(time, close));
     if (close) await this.close();
   }
 

@@ -12,7 +12,7 @@ type AnyGateway = Pick<Gateway, "fetch" | "drain">;
 interface Started<App> {
   readonly app: App;
   /** What `serve()` has returned. They hand their objects over after an edit, and when the process ends. */
-  readonly servers?: readonly { drain(): Promise<void> }[];
+  readonly servers?: readonly { drain(options: { timeout: number | undefined }): Promise<void> }[];
 }
 
 export interface NextOptions<Db, App> {
@@ -21,7 +21,7 @@ export interface NextOptions<Db, App> {
   readonly start: (db: Db) => Started<App> | Promise<Started<App>>;
   /** Each gateway of an application needs its own. Default "kvorum". */
   readonly name?: string;
-  /** When the process ends, the servers get this `timeout` for their `drain`, so that background work can finish. */
+  /** The `timeout` of the servers' `drain` when the process ends. Default 20 000 ms. */
   readonly drainTimeout?: number;
   /** Awaited before the exit, after all gateways have handed over. For closing an embedded node. */
   readonly onStopped?: () => unknown;
@@ -134,11 +134,10 @@ async function run<Db extends { close(): unknown }, App extends AnyGateway>({
   try {
     const { app, servers = [] } = await start(db);
     const stop = async (timeout?: number): Promise<void> => {
-      const drained = app.drain(timeout === undefined ? {} : { timeout });
+      const drained = app.drain({ timeout });
       // Edited code takes over without waiting for background work.
-      const waits = timeout === undefined && drainTimeout !== undefined;
-      const handovers = servers.map((server: { drain(options?: { timeout: number }): Promise<void> }) =>
-        waits ? server.drain({ timeout: drainTimeout }) : server.drain(),
+      const handovers = servers.map((server) =>
+        server.drain({ timeout: timeout === undefined ? drainTimeout : 0 }),
       );
       for (const result of await Promise.allSettled([drained, ...handovers]))
         if (result.status === "rejected") logError("kvorum: the handover has failed:", result.reason);

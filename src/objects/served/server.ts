@@ -126,26 +126,21 @@ export class ObjectServer {
   }
 
   /**
-   * Lets streams and methods end and commit, hands all objects over, and leaves. Waiting calls go to the next
+   * Lets methods, streams and background work end, hands all objects over, and leaves. Waiting calls go to the next
    * owners. Rejects with `fenced` if the lease is lost first, and the objects then move as after a crash.
    *
-   * With `timeout`, running background work and streams get that many milliseconds to end, up to five minutes. Their
-   * objects take calls meanwhile, and the others move at once. Without it, background work begins again elsewhere.
+   * Streams and background work get `timeout` milliseconds, by default 20 000 and at most five minutes. Their objects
+   * take calls meanwhile. Background work that is still running then begins again at the next owner.
    */
   drain(options: { readonly timeout?: Millis | undefined } | undefined): Promise<void>;
-  /** Drains without a timeout. In this form, the method also fits where a listener is expected. */
+  /** In this form, the method also fits where a listener is expected. */
   drain(): Promise<void>;
   async drain(options?: { readonly timeout?: Millis | undefined }): Promise<void> {
     const timeout = options?.timeout;
     if (timeout !== undefined && !(typeof timeout === "number" && timeout >= 0))
       throw new KvorumError("bad-request", "timeout is a number of milliseconds from 0.");
     try {
-      if (timeout !== undefined)
-        await Promise.all([this.#host.finishWork(timeout), this.#host.serving.drain()]);
-      else {
-        if (this.#host.streams.isRead) await this.#host.streams.ended();
-        await this.#host.serving.drain();
-      }
+      await this.#host.drain.run(timeout);
     } finally {
       await this.#host.shutDown();
     }

@@ -10,8 +10,6 @@ export const kvorum = nextGateway({
     // With more classes, pass their servers too: polls.metrics(rooms).
     return { app: Object.assign(createApp(db), { metrics: () => polls.metrics() }), servers: [polls] };
   },
-  // In a deploy, background work gets this long to finish.
-  drainTimeout: 20_000,
   // From run.mjs, if that has started a node.
   onStopped: () => (globalThis as { closeNode?: () => Promise<void> }).closeNode?.(),
 });

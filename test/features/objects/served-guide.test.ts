@@ -281,7 +281,7 @@ test.each([
       const follower = db.assistants[ACCESS]().follow("ada", () => undefined);
       const shown = (): Partial<Assistant> => ({ ...(follower.state as object | null) });
       await until("the draft has grown", () => (shown().draft ?? "").length >= 5);
-      const left = fault === "kill" ? first.kill() : server.drain({ timeout: 20_000 });
+      const left = fault === "kill" ? first.kill() : server.drain();
       if (stops) await db.assistants.get("ada").call.stop();
       await Promise.all([left, sleep(5000)]);
       const charges = await db.accounts.get("ada").call.read();

@@ -53,7 +53,7 @@ test("after a withdrawn canary, the starter fails only its deploy check, and bot
 
   for (const { checks, stop } of [await start(), earlier]) {
     await expect.poll(checks).toEqual([200, 503]);
-    const stopped = stop(0, 1000);
+    const stopped = stop({ delay: 1000 });
     // The load balancer is told while the server still answers.
     expect(await checks()).toEqual([503, 503]);
     await stopped;

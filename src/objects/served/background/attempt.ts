@@ -1,6 +1,7 @@
 /** One attempt at background work: a generator that is stepped like a stream's, but that holds up no call. */
 import { captureContext } from "../../../client/process/contexts.ts";
 import { readable } from "../../../client/user-code.ts";
+import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
@@ -29,6 +30,10 @@ interface Listener {
 }
 
 const aborted = (problem: string): KvorumError => refusal(new KvorumError("aborted", problem));
+
+/** What the work calls may be stopping too. */
+const mayComeOfDrain = (error: unknown): boolean =>
+  isTransient(error) || (error instanceof KvorumError && error.code === "no-server");
 
 export const CAUSE_PREFIX = "work ";
 
@@ -94,7 +99,10 @@ export class WorkAttempt extends WritingSource {
     } catch (thrown) {
       const error = readable(thrown);
       const isCancellation = recordOf(error).name === "AbortError" || recordOf(error).code === "aborted";
-      this.#end(this.isCancelled && isCancellation ? { kind: "returned" } : { kind: "threw", error });
+      if (this.isCancelled && isCancellation) this.#end({ kind: "returned" });
+      else if (this.object.host.drain.hasBegun && mayComeOfDrain(error))
+        this.abandon(`its server drains (${recordOf(error).message})`);
+      else this.#end({ kind: "threw", error });
     }
   }
 

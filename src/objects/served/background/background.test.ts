@@ -443,7 +443,7 @@ test.each(["kill", "drain", "failed commit"])("after a %s, work begins again wit
     await serve();
     await sleep(1200);
     if (fault === "kill") first.kill();
-    else if (fault === "drain") await first.value!.drain();
+    else if (fault === "drain") await first.value!.drain({ timeout: 0 });
     else refuseNextCommit();
     await sleep(8000);
     expect(events.slice(-2)).toEqual(["begin 2", "finally false"]);
@@ -500,7 +500,7 @@ test("work waits for a server whose class has its method", () =>
     );
     const onError = (error: unknown): void => void problems.push((error as Error).message);
     await spawn("older", (db) => db.chats.serve({ onError }), { keyspaces: { chats: older } }).ready();
-    await first.value!.drain();
+    await first.value!.drain({ timeout: 0 });
     await sleep(3000);
     expect(problems[0]).toContain("waits for a server");
     await serve();

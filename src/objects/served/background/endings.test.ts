@@ -459,7 +459,7 @@ test.each(
   expect(() => served(Job, { endings: endings as never })).toThrow(/^endings/),
 );
 
-test("a drain keeps only the objects whose work runs, which take calls, and leaves new work to the next owner", () =>
+test("a drain keeps only the objects whose work runs, which take calls and begin new work", () =>
   play(async ({ db, call, serve, logAfter, errors }) => {
     const first = await (await serve({ methodTimeout: 1000 })).ready();
     // Longer than the directory's time for a handover.
@@ -468,16 +468,19 @@ test("a drain keeps only the objects whose work runs, which take calls, and leav
     const [start, drained] = [Date.now(), first.drain({ timeout: 60_000 })];
     await sleep(500);
     await call.add("b", 10);
-    expect([await logAfter(35_000), first.objects()]).toEqual(["a begins", ["job"]]);
+    expect([await logAfter(35_000), first.objects()]).toEqual([
+      "a begins, b begins, b writes, b returned",
+      ["job"],
+    ]);
     await drained;
     expect(Date.now() - start).toBeLessThan(40_500);
     expect([await logAfter(200), errors]).toEqual([
-      "a begins, a writes, a returned, b begins, b writes, b returned",
+      "a begins, b begins, b writes, b returned, a writes, a returned",
       [],
     ]);
   }));
 
-test.each([undefined, 0, 500])("work that outlasts a drain with the timeout %s begins again", (timeout) =>
+test.each([0, 500])("work that outlasts a drain with the timeout %s begins again", (timeout) =>
   play(async ({ call, serve, logAfter }) => {
     const first = await (await serve()).ready();
     await call.start("a", 2000);

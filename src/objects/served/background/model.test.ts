@@ -160,8 +160,6 @@ test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, in
     async function replaceAll(release: string, timeout?: number): Promise<void> {
       for (const old of up.splice(0)) {
         const began = Date.now();
-        // The last server drains the restaurants before the providers that they call.
-        if (timeout !== undefined && count === 1) await old.value![0]!.drain({ timeout });
         if (timeout !== undefined) await Promise.all(old.value!.map((server) => server.drain({ timeout })));
         expect(Date.now() - began, "the length of a drain").toBeLessThan(DRAIN_TIMEOUT_MS / 2);
         old.kill();

@@ -14,6 +14,7 @@ import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WorkAttempt, CAUSE_PREFIX, causeOf, type AttemptEnd } from "./attempt.ts";
 import { endWork, type Outcome } from "../schedule/endings.ts";
+import { MAX_WORK } from "../schedule/work-draft.ts";
 import type { Work } from "../schedule/work-table.ts";
 
 /** From one try at this owner to the next, from the third on. */
@@ -31,6 +32,8 @@ interface Entry {
   /** Those that followed each other quickly. */
   tries: number;
   triedAt: Millis;
+  /** A round of a drain has let its next try begin. */
+  passesDrain?: boolean;
 }
 
 /** What an owner remembers of its object's work from one load to the next. */
@@ -66,9 +69,14 @@ export class BackgroundRunner {
     return [...this.#entries.values()].flatMap(({ attempt }) => attempt ?? []);
   }
 
-  /** The methods that have an attempt. */
-  get running(): string[] {
-    return [...this.#entries.values()].flatMap(({ attempt, method }) => (attempt === null ? [] : method));
+  get isRunning(): boolean {
+    return this.#attempts.length > 0;
+  }
+
+  /** Begins the work that a drain has held so far. */
+  beginRound(): void {
+    for (const entry of this.#entries.values()) entry.passesDrain = entry.attempt === null;
+    this.reconcile();
   }
 
   /** Cancels what is no longer stored, and plans a try of what is not running. */
@@ -116,7 +124,7 @@ export class BackgroundRunner {
     const stored = table.all.get(task.timer.id)!;
     const entry = this.#entryOf(stored);
     // Either may have come about while the task waited.
-    if (host.isFinishing || this.#awaitingEnding(this.#loaded).has(stored.method)) {
+    if (this.#isHeld(entry) || this.#awaitingEnding(this.#loaded).has(stored.method)) {
       entry.timer?.cancel();
       entry.timer = null;
       return queue.settle(task, AGAIN);
@@ -124,6 +132,7 @@ export class BackgroundRunner {
     const now = host.caller.driver.clock.now();
     entry.tries = now - entry.triedAt > 2 * PAUSES.cap ? 1 : entry.tries + 1;
     entry.triedAt = now;
+    entry.passesDrain = false;
     entry.timer?.cancel();
     if (this.#failed.delete(causeOf(stored))) return this.#onEnded(task, stored, { kind: "trigger" });
     if (task.verdict !== null || !host.definition.isStream(stored.method)) {
@@ -236,7 +245,7 @@ export class BackgroundRunner {
     const { host, name } = this.#object;
     const { clock } = host.caller.driver;
     const entry = this.#entryOf(work);
-    if (entry.timer !== null || entry.attempt !== null || host.isFinishing || host.caller.driver.closed)
+    if (entry.timer !== null || entry.attempt !== null || this.#isHeld(entry) || host.caller.driver.closed)
       return;
     const { id, method, args, signature, startedAt: at } = work;
     const timer = { name: id, id, at, failures: 0, method, args, signature, isWork: true } as const;
@@ -244,6 +253,11 @@ export class BackgroundRunner {
     entry.timer = clock.setTimer(Math.max(0, pause), () =>
       host.take(name, { kind: "timer", timer, ...event(`work ${id}`, at) }),
     );
+  }
+
+  /** A drain holds no work that would soon have `start` refused (../host/SPEC.md, HS4). */
+  #isHeld({ passesDrain }: Entry): boolean {
+    return this.#object.host.drain.holdsWork && passesDrain !== true && this.#entries.size < MAX_WORK / 2;
   }
 
   #entryOf({ id, method }: Work): Entry {

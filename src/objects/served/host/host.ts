@@ -32,7 +32,7 @@ import { ReportThrottle } from "../../classes/telemetry/report-throttle.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
 import { UNOWNED } from "../caller/targets.ts";
 import { directoryOf } from "../caller/requests.ts";
-import { Liveness, WATCHED_LEASE_MS } from "../network/liveness.ts";
+import { Liveness } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
 import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
@@ -41,13 +41,14 @@ import { ALARM } from "../timers/table.ts";
 import { DEFAULT_LIMITS, LIMITS, type Limits } from "../capacity/limits.ts";
 import { ServerScheduler } from "../capacity/scheduler.ts";
 import { FULL_HEAP_HINT } from "./grants.ts";
+import { ServerDrain } from "./drain.ts";
 import { DueSearch } from "./due-search.ts";
 import { CLOSE } from "../owner/socket-connection.ts";
 import { SocketIndex } from "../sockets/socket-index.ts";
 import { Commits } from "../storage/commits.ts";
 import { BatchedReads } from "../storage/batched-reads.ts";
 import { readFirst } from "../storage/first-read.ts";
-import { DRAIN_CHECK_MS, OpenStreams } from "../streams/streams.ts";
+import { OpenStreams } from "../streams/streams.ts";
 import { uniqueId } from "../unique-id.ts";
 import { Deploys } from "../owner/deploys.ts";
 import { LiveObject } from "./live-object.ts";
@@ -128,7 +129,7 @@ export class ServerHost implements HostServices {
   readonly methodTimeout: Millis;
   readonly server: string;
   readonly running = new Map<OwnedObject, Millis>();
-  isFinishing = false;
+  readonly drain: ServerDrain;
   active = new Set<OwnedObject>();
   #activeBefore = new Set<OwnedObject>();
   #compactedAt: Millis = 0;
@@ -180,10 +181,7 @@ export class ServerHost implements HostServices {
     this.loads = new BatchedReads(caller, names.keyspace, ".hload");
     this.streams = new OpenStreams(this, terms.streamTimeout);
     const isStreaming = (name: string): boolean => this.streams.countOf(name) > 0;
-    const prefersToStay = (name: string): boolean =>
-      this.#objects
-        .get(name)
-        ?.runningWork.some((method) => this.isFinishing || definition.endings.has(method)) === true;
+    const prefersToStay = (name: string): boolean => this.#objects.get(name)?.hasWorkToFinish === true;
     this.deploys = new Deploys(this, { isStreaming, prefersToStay }, (error) => this.#reportOnce(error));
     this.telemetry = new Telemetry(this, terms.trace);
     this.methodTimeout = terms.methodTimeout;
@@ -193,6 +191,7 @@ export class ServerHost implements HostServices {
     this.#dueSearches = (definition.has(ALARM) ? (["alarm", "wake"] as const) : (["wake"] as const)).map(
       (kind) => new DueSearch(this, kind, (error) => this.#reportOnce(error)),
     );
+    this.drain = new ServerDrain(this);
     this.#waitingSweep = new WaitingSweep(this, (error) => this.#reportOnce(error));
     this.#liveness = new Liveness(this, terms, {
       onServers: (others) => this.#network.expect(others),
@@ -289,7 +288,8 @@ export class ServerHost implements HostServices {
     const work = live?.loaded?.schedule?.work.all.size ?? 0;
     let state: string | undefined;
     if (reason === "moved") state = MOVED;
-    else if (reason === "drained" && this.isFinishing && work > 0) state = DRAINED_WITH_WORK;
+    else if (reason === "drained" && work > 0) state = DRAINED_WITH_WORK;
+    else if (reason === "lost") this.drain.onLost();
     const forget = (): string | undefined => {
       if (live !== undefined) this.#drop(live);
       return state;
@@ -330,7 +330,7 @@ export class ServerHost implements HostServices {
   }
 
   /** The objects that have been used since they came here. */
-  get objects(): ReadonlyMap<string, OwnedObject> {
+  get objects(): ReadonlyMap<string, LiveObject> {
     return this.#objects;
   }
 
@@ -356,23 +356,6 @@ export class ServerHost implements HostServices {
     return { waiting: counts, namesObjects: this.#terms.namesInMetrics === true, waits, expired };
   }
 
-  /** Keeps each object out of a drain until its background work and its streams have ended, or the time is over. */
-  async finishWork(timeout: Millis): Promise<void> {
-    const { driver } = this.caller;
-    // The directory stops renewing the lease of a draining server that releases nothing.
-    const deadline = driver.clock.now() + Math.min(timeout, WATCHED_LEASE_MS);
-    this.isFinishing = true;
-    let kept = new Set(this.#objects.keys());
-    while (!this.#isShutDown && driver.clock.now() < deadline) {
-      const working = [...kept].filter((name) => this.#objects.get(name)?.hasWorkToFinish);
-      kept = new Set([...working, ...this.streams.objectsRead]);
-      if (kept.size === 0) break;
-      this.serving.keep(kept);
-      await driver.sleep(DRAIN_CHECK_MS);
-    }
-    this.serving.keep(new Set());
-  }
-
   abandonCalls(): void {
     for (const live of this.running.keys()) live.abandon();
   }
@@ -384,6 +367,7 @@ export class ServerHost implements HostServices {
     this.#isShutDown = true;
     for (const live of this.#unowned.values()) this.#drop(live);
     this.deploys.stop();
+    this.drain.close();
     this.streams.close();
     this.#admission.close();
     this.#forgetClient();
@@ -549,6 +533,7 @@ export class ServerHost implements HostServices {
     this.#network.check();
     if (this.#opening !== null) return;
     this.streams.tick();
+    this.drain.tick();
     this.#admission.forgetIdleClients();
     if (clock.now() - this.#compactedAt >= COMPACT_AFTER_MS) {
       this.#compactedAt = clock.now();

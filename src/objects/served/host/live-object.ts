@@ -142,18 +142,17 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     return this.#queue?.waitingCalls ?? 0;
   }
 
-  /** The generators that run in the background. */
-  get runningWork(): readonly string[] {
-    return this.activation?.background?.running ?? [];
-  }
-
   /** Whether background work runs, or an ending is about to. */
   get hasWorkToFinish(): boolean {
     const schedule = this.loaded?.schedule;
     return (
-      this.runningWork.length > 0 ||
+      this.activation?.background?.isRunning === true ||
       schedule?.timers.pendingEndings.some(({ name }) => !schedule.waiting.get("timer", name)) === true
     );
+  }
+
+  beginHeldWork(): void {
+    this.guard(() => this.activation?.background?.beginRound());
   }
 
   /** Whether a load, a commit or a step of a trigger is under way. */

@@ -19,8 +19,7 @@ export interface HostServices extends ObjectHost, StoreBackend {
   readonly running: Map<OwnedObject, Millis>;
   /** The objects that have had work lately. The others are compacted. */
   readonly active: Set<OwnedObject>;
-  /** It drains with a timeout: running background work may finish, and no attempt begins. */
-  readonly isFinishing: boolean;
+  readonly drain: { readonly hasBegun: boolean; readonly holdsWork: boolean };
   readonly deploys: Deploys;
   readonly telemetry: Telemetry;
   readonly recentCalls: RecentCalls;

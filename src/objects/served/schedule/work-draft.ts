@@ -16,7 +16,7 @@ export interface BackgroundWork {
   readonly startedAt: number;
 }
 
-const MAX_WORK = 100;
+export const MAX_WORK = 100;
 /** Endings pile up only while they fail. */
 const MAX_PENDING_ENDINGS = 200;
 

@@ -12,8 +12,6 @@ import { uniqueId } from "../unique-id.ts";
 import { OpenStream, type SourceOf, type StreamHost } from "./stream.ts";
 import { type Batch, interrupted, opening } from "./wire.ts";
 
-export const DRAIN_CHECK_MS = 50;
-
 export class OpenStreams {
   /** The option `streamTimeout`. */
   readonly timeout: Millis;
@@ -92,17 +90,6 @@ export class OpenStreams {
   /** The objects of the streams that are being read. */
   get objectsRead(): string[] {
     return [...this.#open.values()].flatMap(({ hasReader, task }) => (hasReader ? task.request.object : []));
-  }
-
-  get isRead(): boolean {
-    return this.objectsRead.length > 0;
-  }
-
-  /** Resolves when no stream is being read, or after `methodTimeout`. */
-  async ended(): Promise<void> {
-    const { driver } = this.#host.caller;
-    const deadline = driver.clock.now() + this.#host.methodTimeout;
-    while (this.isRead && !driver.closed && driver.clock.now() < deadline) await driver.sleep(DRAIN_CHECK_MS);
   }
 
   close(): void {
