@@ -46,6 +46,8 @@ interface OpenCall {
   /** Whether the page adds a prediction of its effect to each view. */
   isPredicted: boolean;
   creation: Creation;
+  /** Set when a call that later reads wait for is handed to its keyspace. Settles once it has an outcome. */
+  writing?: Promise<void>;
   /** Why this gateway's schema refuses the arguments, if it has left the decision to a later build. */
   invalid?: unknown;
   answer: { readonly message: GatewayMessage; position: number; readonly at: Millis } | null;
@@ -304,6 +306,8 @@ export class IncomingCalls {
 
   /** Resolves once the call is handed to its keyspace, or refused. */
   async #admit(exposed: Exposed, call: OpenCall): Promise<void> {
+    const isRead = exposed.definition.isReadOnly(call.request.method);
+    if (isRead) await this.#writesEnded(call.key);
     if (call.answer !== null || this.#isSentAway) return;
     call.isQueued = false;
     const session = this.#session;
@@ -340,7 +344,9 @@ export class IncomingCalls {
         timeout,
       };
       exposed.countCall(session.identity.visitor.id, made);
-      session.link.guard(() => this.#run(exposed, call, made));
+      const running = this.#run(exposed, call, made);
+      if (!isRead && call.stream === null) call.writing = running;
+      session.link.guard(() => running);
     } catch (thrown) {
       call.creation?.();
       const error = this.#orOutdated(readable(thrown), stamp);
@@ -348,6 +354,13 @@ export class IncomingCalls {
         this.#settle(call, this.#failed(call.request, error, this.#mayBeRepeated(call.request)));
       if (shownFailure(error)?.code === "forbidden") this.#views.onRefused(call.key);
     }
+  }
+
+  /** An object runs a read at once, so the page's earlier calls have to be waited for here (SPEC.md, GC7). */
+  #writesEnded(key: string): Promise<unknown> {
+    return Promise.allSettled(
+      [...this.#open.values()].flatMap((call) => (call.key === key && call.writing) || []),
+    );
   }
 
   /** The page may be of a later build with a wider schema. While one is served, the object's owner decides. */

@@ -19,6 +19,13 @@ class Room {
   say(text: string): number {
     return this.lines.push(text);
   }
+  async sayLater(text: string, duration: number): Promise<void> {
+    await sleep(duration);
+    this.say(text);
+  }
+  count(): number {
+    return this.lines.length;
+  }
   async ponder(duration: number): Promise<void> {
     await sleep(duration);
   }
@@ -43,11 +50,11 @@ class Room {
 }
 
 const keyspaces = {
-  rooms: served(Room, { shards: 1 }),
+  rooms: served(Room, { shards: 1, readOnly: ["count"] }),
   forwarded: channel<unknown>({ name: "kvorum:keyspace:rooms:pipes" }),
 };
 const rooms = {
-  expose: ["say", "ponder", "answer", "erase"],
+  expose: ["say", "sayLater", "count", "ponder", "answer", "erase"],
   allow: () => true,
   view: ({ lines }: { readonly lines: readonly string[] }) => lines,
   presence: { state: z.number(), events: z.string(), join: "join", leave: "leave" },
@@ -185,6 +192,22 @@ describe.each(TRANSPORTS)("over %s", (transport) => {
       expect(lengths).toEqual(lengths.toSorted((a, b) => a - b));
       expect([lengths.at(-1), losses]).toEqual([105, []]);
     }));
+
+  test.each([false, true])(
+    "a read waits for its own page's earlier calls, and no others (reconnects: %s)",
+    (reconnects) =>
+      on(transport, async ({ network, processes, room, losses, open }) => {
+        const other = await open("bob");
+        const calls = [room.call.sayLater("a", 4_000), room.call.sayLater("b", 9_000), room.call.count()];
+        await sleep(500);
+        expect(await other.room.call.count()).toBe(0);
+        if (reconnects) {
+          processes[0]!.pause();
+          network.silent.add(network.gateways.shift()!);
+        }
+        expect([(await Promise.all(calls))[2], losses.length]).toEqual([2, Number(reconnects)]);
+      }),
+  );
 
   test("a result waits for the view that shows its effect, unless the view is reported offline first", () =>
     on(transport, async ({ sim, room, lag, errors }) => {
