@@ -164,7 +164,7 @@ async function sceneOf(sim: Sim) {
       streamTimeout: 30_000,
       onError: (error) => {
         reported.push(messageOf(error));
-        return at("onError of a server", messageOf(error), undefined);
+        return at("onError of a server", messageOf((error as Error).cause), undefined);
       },
       trace: ({ object }) => at("trace", object, undefined),
     }),
@@ -350,7 +350,9 @@ test("a promise that code leaves floating in a server or a gateway is reported, 
       await sim.sleep(1000);
     }
     for (const code of ["write()", "allow", "a view", "show"])
-      expect(scene.reported).toContain(`A promise that ${code} did not await failed: floating`);
+      expect(scene.reported).toContainEqual(
+        expect.stringContaining(`A promise that ${code} did not await failed: floating`),
+      );
     expect(log).toHaveBeenCalledWith(
       "kvorum: A promise that onError did not await failed:",
       expect.any(Error),

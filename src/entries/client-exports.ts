@@ -204,7 +204,8 @@ export { replicated, type ReplicatedOf, type ReplicatedOptions } from "../object
 export type { OpenOptions, ReplicatedKeyspace } from "../objects/replicated/keyspace.ts";
 export { served, type ServedOf, type ServedOptions } from "../objects/served/declare.ts";
 export type { ServedCallOptions, ServedKeyspace, ServedObject } from "../objects/served/keyspace.ts";
-export type { ErrorSource, ObjectServerOptions } from "../objects/served/options.ts";
+export { ObjectError } from "../objects/served/base/object-error.ts";
+export type { ObjectServerOptions } from "../objects/served/options.ts";
 export { type Messages, type ServedContext, servedContext } from "../objects/served/context.ts";
 export type { BackgroundWork } from "../objects/served/schedule/work-draft.ts";
 export type { EndedWork } from "../objects/served/timers/table.ts";

@@ -1,6 +1,6 @@
 /** Each error that a server reports of an object says where it has occurred. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { type ObjectServerOptions, served, servedContext } from "../../entries/client.ts";
+import { ObjectError, type ObjectServerOptions, served, servedContext } from "../../entries/client.ts";
 import { simulate } from "../../entries/testing.ts";
 
 const failure = new Error("The provider answered 503");
@@ -47,30 +47,30 @@ test.each([
   ["ending", "_throw"],
   ["erased", "erased"],
 ] as const)("an error of %s comes with its object and method", async (call, method) => {
-  const onError = vi.fn<(error: unknown, source: unknown) => void>();
-  await play(call, { onErrorWithSource: onError });
-  expect(onError.mock.calls.map(([, source]) => source)).toEqual([
-    { keyspace: "orders", object: "4711", method },
-  ]);
-  expect(onError.mock.lastCall![0] === failure).toBe(call !== "erased");
+  const onError = vi.fn<(error: unknown) => void>();
+  await play(call, { onError });
+  expect(onError.mock.calls).toEqual([[expect.any(ObjectError)]]);
+  const error = onError.mock.lastCall![0] as ObjectError;
+  expect(error).toMatchObject({ keyspace: "orders", object: "4711", method });
+  expect(error.message).toBe(`${method}() of "4711" in orders: ${(error.cause as Error).message}`);
+  expect(error.cause === failure).toBe(call !== "erased");
 });
 
 test("the default log line names them", async () => {
   const log = vi.spyOn(console, "error").mockImplementation(() => undefined);
   onTestFinished(() => log.mockRestore());
   await play("work", {});
-  expect(log.mock.calls).toEqual([["kvorum: objects of %s:", "orders", '_throwing() of "4711":', failure]]);
+  expect(log.mock.calls).toEqual([
+    [
+      "kvorum: objects of %s:",
+      "orders",
+      expect.objectContaining({ object: "4711", method: "_throwing", cause: failure }),
+    ],
+  ]);
 });
 
-test("onError gets only the error, as it was thrown", async () => {
-  const calls: unknown[][] = [];
-  await play("work", { onError: (...all) => void calls.push(all) });
-  expect(calls).toStrictEqual([[new Error(failure.message)]]);
-  expect(calls[0]![0]).toBe(failure);
-});
-
-test("a server takes only one of the two listeners", () =>
+test("a listener that would get nothing is refused", () =>
   simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
-    const both = { onError: () => undefined, onErrorWithSource: () => undefined };
-    await expect(db.orders.serve(both)).rejects.toThrow("either onError or onErrorWithSource");
+    const options = { name: "server", onErrorWithSource: () => undefined };
+    await expect(db.orders.serve(options)).rejects.toThrow("Replace onErrorWithSource by onError");
   }));

@@ -165,7 +165,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
     const declared = this.#classFor("Serving");
     // A server that cannot run methods must not become the owner of objects.
     containRejections();
-    const terms = termsOf(options);
+    const terms = termsOf(options, this.#names.keyspace);
     const definition: Definition = declared.servedWith(terms.dependencies ?? [], (error) => {
       const run = currentRun();
       if (run?.definition === definition) host.report(error, run.name, currentScope()!.method);

@@ -12,15 +12,6 @@ import type { AnyDependencies } from "../classes/types.ts";
 /** The methods that only the server calls. */
 export const HOOKS = ["onAlarm", "onConnect", "onMessage", "onClose"] as const;
 
-/** Where an error of a server has occurred. */
-export interface ErrorSource {
-  readonly keyspace: string;
-  /** Absent for an error of the whole server, such as a lost lease. */
-  readonly object?: string;
-  /** Absent if no method was running, as in a load. */
-  readonly method?: string;
-}
-
 export interface ObjectServerOptions<Dependencies extends unknown[] = never> {
   /** The arguments of the constructor, such as a pool. A field that holds one of these objects is not stored. */
   readonly dependencies?: Readonly<Dependencies>;
@@ -49,11 +40,9 @@ export interface ObjectServerOptions<Dependencies extends unknown[] = never> {
   readonly streamTimeout?: Millis;
   /**
    * Gets the errors that have no caller: of alarms, sockets, loading and leases. Default: `console.error`.
-   * A load that keeps failing is reported once a minute.
+   * That of an object is an `ObjectError`. A load that keeps failing is reported once a minute.
    */
   readonly onError?: (error: unknown) => void;
-  /** Takes the place of `onError`, and also gets the object and the method. */
-  readonly onErrorWithSource?: (error: unknown, source: ErrorSource) => void;
   readonly onStatus?: (status: ServingStatus) => void;
   /**
    * Wraps each run of a method in a span. It calls `run` at once, which resolves after the commit and never
@@ -75,7 +64,6 @@ const SERVER_OPTIONS: OptionNames<ObjectServerOptions> = {
   methodTimeout: "timeout callTimeout",
   streamTimeout: "",
   onError: "error",
-  onErrorWithSource: "",
   onStatus: "status",
   trace: "tracer tracing span",
   namesInMetrics: "",
@@ -104,44 +92,26 @@ export type ServerTerms = ObjectServerOptions<AnyDependencies> &
   Required<
     Pick<
       ObjectServerOptions,
-      | "name"
-      | "suspectAfter"
-      | "ttl"
-      | "idle"
-      | "methodTimeout"
-      | "streamTimeout"
-      | "onErrorWithSource"
-      | "onStatus"
+      "name" | "suspectAfter" | "ttl" | "idle" | "methodTimeout" | "streamTimeout" | "onError" | "onStatus"
     >
   >;
 
-function logServerError(error: unknown, { keyspace, object, method }: ErrorSource): void {
-  const place = object === undefined ? [] : [`${method ? `${method}() of ` : ""}${JSON.stringify(object)}:`];
-  console.error("kvorum: objects of %s:", keyspace, ...place, error);
-}
-
-function errorListenerOf(options: ObjectServerOptions<AnyDependencies>): ServerTerms["onErrorWithSource"] {
-  const { onError, onErrorWithSource } = options;
-  if (onError === undefined) return onErrorWithSource ?? logServerError;
-  if (onErrorWithSource !== undefined)
-    throw new KvorumError("bad-request", "Give either onError or onErrorWithSource.");
-  // It may take a further argument for its own, as loggers do.
-  return (error) => onError.call(options, error);
-}
-
 /** Checks what the directory does not, and fills in the defaults. */
-export function termsOf(options: ObjectServerOptions<AnyDependencies>): ServerTerms {
+export function termsOf(options: ObjectServerOptions<AnyDependencies>, keyspace: string): ServerTerms {
+  // If it were only warned of, the program's alerts would stop.
+  if ("onErrorWithSource" in options)
+    throw new KvorumError(
+      "bad-request",
+      "Replace onErrorWithSource by onError, whose errors have keyspace, object, method and cause.",
+    );
   checkOptions(options, SERVER_OPTIONS);
   const { name = "server", ttl = DEFAULT_TTL_MS, idle = DEFAULT_IDLE_MS } = options;
   const { methodTimeout = DEFAULT_METHOD_TIMEOUT_MS, onStatus = () => undefined } = options;
-  const { onError = logServerError } = options;
-  const onErrorWithSource = errorListenerOf(options);
+  const { onError = (error) => console.error("kvorum: objects of %s:", keyspace, error) } = options;
   if (typeof name !== "string" || !/^[\w.:@-]{1,64}$/.test(name))
     throw new KvorumError("bad-request", "A server's name has 1 to 64 letters, digits and any of . : @ _ -");
   if (typeof onError !== "function" || typeof onStatus !== "function")
     throw new KvorumError("bad-request", "onError and onStatus are functions.");
-  if (typeof onErrorWithSource !== "function")
-    throw new KvorumError("bad-request", "onErrorWithSource is a function.");
   if (options.trace !== undefined && typeof options.trace !== "function")
     throw new KvorumError("bad-request", "trace is a function.");
   checkedDuration("methodTimeout", methodTimeout);
@@ -149,17 +119,7 @@ export function termsOf(options: ObjectServerOptions<AnyDependencies>): ServerTe
   const suspectAfter = checkedDuration("suspectAfter", options.suspectAfter ?? DEFAULT_SUSPECT_AFTER_MS);
   if (suspectAfter < 100 || ttl < 100)
     throw new KvorumError("bad-request", "suspectAfter and ttl are at least 100 ms.");
-  return {
-    ...options,
-    name,
-    suspectAfter,
-    ttl,
-    idle,
-    methodTimeout,
-    streamTimeout,
-    onErrorWithSource,
-    onStatus,
-  };
+  return { ...options, name, suspectAfter, ttl, idle, methodTimeout, streamTimeout, onError, onStatus };
 }
 
 export function checkedName(given: string): string {

@@ -542,7 +542,9 @@ test(
     expect((await rung("soon")).map((at) => Math.floor((at - soon) / 100))).toEqual([2]);
     expect((await rung("moved")).map((at) => Math.floor((at - late) / 1000))).toEqual([3]);
     expect([(await rung("cancelled")).length, (await rung("unlucky")).length]).toEqual([0, 1]);
-    expect(world.errors).toContainEqual(new Error("unlucky"));
+    expect(world.errors).toContainEqual(
+      expect.objectContaining({ method: "onAlarm", cause: new Error("unlucky") }),
+    );
     const raw = await connect({ keyspaces: { accounts: counter() } });
     expect(await raw.accounts.exists("alarms")).toBe(false);
   }),

@@ -393,7 +393,10 @@ test("work that throws ends, keeps its changes, and is reported", () =>
     await serve();
     await call.start("_answer", "a?b", 100);
     await sleep(5000);
-    expect([await call.read(), errors]).toEqual([idle(["a"]), ["the model failed"]]);
+    expect([await call.read(), errors]).toEqual([
+      idle(["a"]),
+      ['_answer() of "chat" in chats: the model failed'],
+    ]);
   }));
 
 test.each([true, false])(

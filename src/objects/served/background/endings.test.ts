@@ -146,7 +146,7 @@ test("onError hears of an ending that fails, and not of the work that it holds u
     await sleep(500);
     await call.add("b", 10);
     await sleep(10_000);
-    expect(new Set(errors)).toEqual(new Set(["broken"]));
+    expect(new Set(errors)).toEqual(new Set(['_onEnded() of "job" in jobs: broken']));
   }));
 
 test("independent runs wait for no ending that fails, and for no cancelled run", () =>
@@ -160,7 +160,7 @@ test("independent runs wait for no ending that fails, and for no cancelled run",
       expect(await logAfter(200)).toBe("a begins, b begins, b writes");
       await call.setBroken(false);
       expect(await logAfter(2000)).toBe("a begins, b begins, b writes, a cancelled, b returned");
-      expect(new Set(errors)).toEqual(new Set(["broken"]));
+      expect(new Set(errors)).toEqual(new Set(['_onEnded() of "job" in jobs: broken']));
     },
     { jobs: served(Job, { ...options, independent: ["_work"] }) },
   ));

@@ -14,5 +14,5 @@ export interface Backend {
   /** The cluster's time. */
   time(): number;
   /** Tells `onError`. An error of an object names it, and the method if one was running. */
-  report(error: unknown, object?: string, method?: string): void;
+  report(error: unknown, object?: string, method?: string, what?: string): void;
 }

@@ -51,6 +51,7 @@ import { readFirst } from "../storage/first-read.ts";
 import { OpenStreams } from "../streams/streams.ts";
 import { uniqueId } from "../unique-id.ts";
 import { Deploys } from "../owner/deploys.ts";
+import { ObjectError } from "../base/object-error.ts";
 import { LiveObject } from "./live-object.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { RecentCalls } from "../owner/recent-calls.ts";
@@ -508,10 +509,10 @@ export class ServerHost implements HostServices {
   }
 
   /** Later, so that the listener does not run in the middle of a step. */
-  report(error: unknown, object?: string, method?: string): void {
+  report(error: unknown, object?: string, method?: string, what?: string): void {
     if (this.caller.driver.closed) return;
-    const source = { keyspace: this.names.keyspace, ...(object && { object }), ...(method && { method }) };
-    notifyLater(() => contained("onError", logFailure, () => this.#terms.onErrorWithSource(error, source)));
+    const named = object ? new ObjectError(error, this.names.keyspace, object, method, what) : error;
+    notifyLater(() => contained("onError", logFailure, () => this.#terms.onError(named)));
   }
 
   /** For errors that come back with every tick. */

@@ -16,7 +16,6 @@ import type { Table, TableContext } from "../../classes/table.ts";
 import { callContext, type Identity } from "../../state/calls/call-context.ts";
 import { contained, survivable } from "../../state/calls/floating.ts";
 import { currentScope, type Report } from "../../state/calls/scope.ts";
-import { recordOf } from "../../state/errors.ts";
 import { WorkDraft } from "../schedule/work-draft.ts";
 import type { Maker } from "../caller/outgoing.ts";
 import { compute, currentComputation } from "../computed/compute.ts";
@@ -146,12 +145,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   get report(): Report {
-    return (what, cause, method) =>
-      this.host.backend.report(
-        new Error(`${what} failed: ${recordOf(cause).message}`, { cause }),
-        this.name,
-        method,
-      );
+    return (what, cause, method) => this.host.backend.report(cause, this.name, method, what);
   }
 
   onBroken(error: unknown): void {

@@ -93,6 +93,6 @@ test(
     const names = ["throws", "twice", "late"];
     for (const name of names) expect(await db.rooms.get(name).call.say(name)).toBe(1);
     expect(events).toEqual(names);
-    expect(errors).toMatchObject([{ message: "no tracer" }]);
+    expect(errors).toMatchObject([{ cause: { message: "no tracer" } }]);
   }),
 );

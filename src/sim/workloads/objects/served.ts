@@ -9,6 +9,7 @@ import type { Database } from "../../../client/connect.ts";
 import { queue, type QueueOf } from "../../../client/queues/declare.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { ACCESS } from "../../../objects/classes/access.ts";
+import { ObjectError } from "../../../objects/served/base/object-error.ts";
 import { servedContext } from "../../../objects/served/context.ts";
 import { served, type ServedOf } from "../../../objects/served/declare.ts";
 import { MethodError } from "../../../objects/state/errors.ts";
@@ -134,7 +135,8 @@ export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspa
 
 /** Faults cause errors of Kvorum, such as a lost lease. Any other is a bug. */
 export function throwUnlessOfKvorum(error: unknown): void {
-  if (!(error instanceof KvorumError)) currentRuntime()!.onUncaught(error);
+  const cause = error instanceof ObjectError ? error.cause : error;
+  if (!(cause instanceof KvorumError)) currentRuntime()!.onUncaught(error);
 }
 
 const period = (): number => Math.floor(Date.now() / NAMES_LAST_MS) % 100;

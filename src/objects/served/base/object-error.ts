@@ -1,0 +1,25 @@
+import { readable } from "../../../client/user-code.ts";
+import { recordOf } from "../../state/errors.ts";
+
+/** What the `onError` of a server gets for an error of one object. Its `cause` is what was thrown. */
+export class ObjectError extends Error {
+  override readonly name = "ObjectError";
+  readonly keyspace: string;
+  readonly object: string;
+  /** Undefined if no method was running, as in a load. */
+  readonly method: string | undefined;
+  /** That of its cause. */
+  readonly code: string | number | undefined;
+
+  /** `what` has failed, if that was not the method itself. */
+  constructor(thrown: unknown, keyspace: string, object: string, method: string | undefined, what?: string) {
+    const cause = readable(thrown);
+    const { message, code } = recordOf(cause);
+    const place = `${method ? `${method}() of ` : ""}${JSON.stringify(object)} in ${keyspace}`;
+    super(`${place}: ${what === undefined ? "" : `${what} failed: `}${message}`, { cause });
+    this.keyspace = keyspace;
+    this.object = object;
+    this.method = method || undefined;
+    this.code = code;
+  }
+}
