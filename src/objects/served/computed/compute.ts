@@ -5,7 +5,7 @@ import { andThen, type ComputedCall, type Encoded } from "../../classes/computed
 import { encodeValue } from "../../classes/encoding.ts";
 import { currentScope, type Scope, withinAsync } from "../../state/calls/scope.ts";
 import { reportNotKept } from "../../state/calls/warnings.ts";
-import { watchingSources } from "../../state/determinism/guard.ts";
+import { unwatched, watchingSources } from "../../state/determinism/watch.ts";
 import type { Graph } from "../../state/graph.ts";
 import { Slots } from "../../state/parts/slots.ts";
 import { PinnedProxies } from "../../state/proxies/pinned-proxies.ts";
@@ -13,12 +13,13 @@ import { isTable } from "../../state/values/table-field.ts";
 import type { TableDraft } from "../tables/draft.ts";
 import type { Computation } from "../tables/open-table.ts";
 import { TableReads } from "../tables/reads.ts";
-import { ComputedResults, type ReadSet } from "./results.ts";
+import { ComputedResults, type ReadSet, type Result } from "./results.ts";
 
 /** How long a reader waits for another's run of the same call, which may never end. */
 const MAX_SHARED_WAIT_MS = 1_000;
-/** Clocks can be watched only up to a method's first `await`, so its source is searched too. */
-const CLOCK_OR_RANDOM = /\bDate\.now\b|\bnew Date\b(?!\([^)])|\bMath\.random\b|\brandomUUID\b/;
+
+/** Days begin at a full minute in every time zone (SPEC.md, CM8). */
+const thisMinute = (): number => Math.floor(Date.now() / 60_000);
 
 /** The run that calls a computed method. */
 interface CallingRun {
@@ -72,7 +73,7 @@ function lookUp(run: CallingRun, call: ComputedCall): Encoded | null {
         graph.scope === scope &&
         !graph.hasChanges &&
         !draft?.hasChanges;
-  return seesEndedCalls ? new Lookup(run, call, scope, proxies).result() : null;
+  return seesEndedCalls ? unwatched(() => new Lookup(run, call, scope, proxies).result()) : null;
 }
 
 class Lookup {
@@ -87,6 +88,8 @@ class Lookup {
   readonly #version: number;
   readonly #revision: number;
   #isKeepable = true;
+  /** The result of an earlier minute, from the same fields and rows. */
+  #expired: Result | null = null;
 
   constructor(run: CallingRun, call: ComputedCall, scope: Scope, proxies: PinnedProxies | null) {
     this.#run = run;
@@ -118,15 +121,14 @@ class Lookup {
   #find(): Encoded | null {
     this.#results.checkRows(this.#run.tableDraft?.tables.revisions.latest);
     const kept = this.#results.find(this.#key, this.#version, this.#revision);
-    if (kept === null) return null;
+    this.#expired = kept?.minute === thisMinute() ? null : kept;
+    if (kept === null || this.#expired !== null) return null;
     this.#addToCaller(kept);
     return kept.isAsync ? Promise.resolve(kept.text) : kept.text;
   }
 
   async #after(other: Promise<unknown>, draft: TableDraft): Promise<string> {
     draft.readsUnderWay++;
-    // A computed method around this one would take the timer for its own use of a clock.
-    await Promise.resolve();
     await new Promise<void>((resolve) => {
       const timer = draft.tables.backend.caller.driver.clock.setTimer(MAX_SHARED_WAIT_MS, resolve);
       void other.then(() => resolve(timer.cancel()));
@@ -147,9 +149,10 @@ class Lookup {
   };
 
   #compute(): Encoded {
-    const [graph, { body, args }, { tableDraft, host }] = [this.#graph, this.#call, this.#run];
+    const [graph, { name, body, args }, { tableDraft, host }] = [this.#graph, this.#call, this.#run];
     const reads: ReadSet = { slots: new Slots(), rows: tableDraft && new TableReads(tableDraft.revision) };
-    const pin = this.#proxies?.pin ?? graph.pin();
+    const [pin, minute] = [this.#proxies?.pin ?? graph.pin(), thisMinute()];
+    const unsteady = this.#results.unsteadyMethods;
     const onTransient = (name: unknown): void => {
       this.#proxies?.onTransient?.(name);
       if (!isTable(graph.transient!.get(name))) this.#onUntracked(`the unstored field "${String(name)}"`);
@@ -159,20 +162,21 @@ class Lookup {
     // It inherits, so that it ends with the caller's scope.
     const own = { isReadOnly: true, computation, onUntracked: this.#onUntracked };
     const scope: ComputedScope = Object.assign(Object.create(this.#scope) as Scope, own);
-    const onSource = (): void => this.#onUntracked("a clock or random numbers");
     const keep = (value: unknown, isAsync: boolean): string => {
       const text = encodeValue(value, graph.classes);
       proxies.checkUnchanged();
-      if (this.#isKeepable && !scope.ended && pin.users > 0 && reads.rows?.hasFailed !== true) {
-        this.#results.keep(this.#key, { ...reads, text, isAsync }, pin, this.#revision);
+      const hasRead = reads.rows?.hasFailed !== true && !scope.ended && pin.users > 0;
+      if (hasRead && this.#isKeepable && text !== (this.#expired?.text ?? text)) unsteady.add(name);
+      if (unsteady.has(name)) this.#onUntracked("something besides fields, rows and its arguments");
+      if (hasRead && this.#isKeepable) {
+        this.#results.keep(this.#key, { ...reads, text, isAsync, minute }, pin, this.#revision);
         host.weigh();
       }
       return text;
     };
     const start = (): Encoded => {
-      if (CLOCK_OR_RANDOM.test(String(body))) onSource();
       const instance = proxies.proxyOf(graph.root.proxy) as object;
-      const returned = watchingSources(onSource, () => body.apply(instance, args));
+      const returned = watchingSources(this.#onUntracked, () => body.apply(instance, args));
       return andThen(returned, (value) => keep(value, !Object.is(value, returned)));
     };
     // Also after an error, which the caller may catch.

@@ -1,3 +1,4 @@
+import nodeCrypto from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { context, map, replicated, served, servedContext, table } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
@@ -22,7 +23,8 @@ class Org {
   unstored = 0;
 
   derive(script: number, ..._keys: unknown[]): unknown {
-    runs++;
+    // Text such as Date.now() decides nothing.
+    runs += "Math.random()".length > 0 ? 1 : 0;
     return scripts[script]!(this);
   }
   async _time(): Promise<number> {
@@ -168,22 +170,77 @@ test(
   }),
 );
 
-test.each<[string, Script]>([
+const { DateTimeFormat } = Intl;
+const afterRows =
+  (read: () => unknown): Script =>
+  async (org) => (await tokens(org), await org.derive(TOKENS), read());
+const SOURCES: [string, () => unknown][] = [
   ["context()", () => context().now],
   ["context()", () => servedContext().now],
-  ['"unstored"', (org) => org.unstored++],
   ["a clock", () => Date.now()],
-  ["a clock", (org) => org._time()],
+  ["a clock", () => new Date()],
+  ["a clock", () => Date()],
+  ["a clock", () => Reflect.construct(new Date(0).constructor, [])],
+  ["a clock", () => performance.now()],
+  ["a clock", () => process.hrtime()],
+  ["a clock", () => process.hrtime.bigint()],
+  ["a clock", () => new DateTimeFormat().format()],
+  ["a clock", () => new DateTimeFormat().formatToParts()],
+  ["a clock", () => new Promise((resolve) => setTimeout(() => resolve(Date.now()), 1))],
   ["random", () => Math.random()],
-])("a method that uses %s runs at each call, as do those around it", (what, script) =>
-  play(async ({ sim, call, errors }) => {
-    const inner = idOf(script);
+  ["random", () => crypto.randomUUID()],
+  ["random", () => nodeCrypto.randomInt(10)],
+];
+
+test.each<[string, Script]>([
+  ['"unstored"', (org) => org.unstored++],
+  ["a clock", (org) => org._time()],
+  ...SOURCES.flatMap(([what, read]): [string, Script][] => [
+    [what, read],
+    [what, afterRows(read)],
+  ]),
+])("a method that uses %s runs at each call, as do those around it: %#", (what, script) =>
+  play(async ({ call, errors }) => {
+    let count = 0;
+    const inner = idOf((org) => (count++, script(org)));
     const outer = idOf((org) => org.derive(inner));
-    const first = await call.derive(outer);
-    await sim.sleep(10);
-    expect(await call.derive(outer)).not.toBe(first);
-    expect(errors).toEqual([expect.stringContaining(what)]);
+    for (let turn = 0; turn < 3; turn++) await call.derive(outer);
+    expect([count, errors]).toEqual([3, [expect.stringContaining(what)]]);
   })(),
+);
+
+test(
+  "dates that are given, a mention of a clock and the clocks of other code keep no result from being reused",
+  play(async ({ sim, call, errors }) => {
+    const [realDate, realNow] = [Date, Date.now];
+    const slow = idOf(async (org) => {
+      await sleep(50);
+      await tokens(org);
+      const date = new Date(0);
+      return [date.constructor === Date, new DateTimeFormat("en", { timeZone: "UTC" }).format(date)];
+    });
+    const seen = new Set<boolean>();
+    const other = setInterval(() => seen.add(Date.now() > 0 && Date === realDate && Date.now === realNow), 1);
+    for (let turn = 0; turn < 3; turn++) expect(await call.derive(slow)).toEqual([true, "1/1/1970"]);
+    await sim.sleep(5);
+    clearInterval(other);
+    expect([runs, errors, [...seen]]).toEqual([1, [], [true]]);
+  }),
+);
+
+test(
+  "a result lasts until the full minute, and a method whose result then differs is no longer kept",
+  play(async ({ sim, call, errors }) => {
+    const { now } = Date;
+    const hidden = idOf(() => now());
+    await sim.sleep(90_000 - (now() % 60_000));
+    await call.derive(BILL);
+    await sim.sleep(40_000);
+    expect([await call.derive(BILL), await call.derive(BILL), runs, errors]).toEqual([10, 10, 6, []]);
+    const times = [await call.derive(hidden)];
+    for (const pause of [55_000, 10]) times.push(await sim.sleep(pause).then(() => call.derive(hidden)));
+    expect([new Set(times).size, errors]).toEqual([3, [expect.stringContaining("something besides fields")]]);
+  }),
 );
 
 test(

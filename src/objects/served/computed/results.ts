@@ -1,5 +1,5 @@
 /** The results of one state's computed methods. Each is dropped when something that it has read changes (SPEC.md). */
-import type { Graph } from "../../state/graph.ts";
+import type { Graph, Layout } from "../../state/graph.ts";
 import type { Change } from "../../state/parts/part.ts";
 import type { Pin } from "../../state/parts/pin.ts";
 import { Slots } from "../../state/parts/slots.ts";
@@ -19,9 +19,11 @@ export interface ReadSet {
   readonly rows: TableReads | null;
 }
 
-interface Result extends ReadSet {
+export interface Result extends ReadSet {
   readonly text: string;
   readonly isAsync: boolean;
+  /** That of the server's clock, when its run began. */
+  readonly minute: number;
 }
 
 interface Kept extends Result {
@@ -31,6 +33,8 @@ interface Kept extends Result {
   readonly keptAt: number;
   readonly revision: number;
 }
+
+const unsteadyByClass = new WeakMap<Layout, Set<string>>();
 
 export class ComputedResults {
   weight = 0;
@@ -48,6 +52,13 @@ export class ComputedResults {
   constructor(graph: Graph) {
     this.#graph = graph;
     graph.observer = this;
+  }
+
+  /** The methods that have given two results for the same fields, rows and arguments, at any object of this server. */
+  get unsteadyMethods(): Set<string> {
+    const { layout } = this.#graph;
+    if (!unsteadyByClass.has(layout)) unsteadyByClass.set(layout, new Set());
+    return unsteadyByClass.get(layout)!;
   }
 
   /** The result for a caller that sees this version of the fields, and this revision of the tables. After `checkRows`. */

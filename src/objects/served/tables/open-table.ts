@@ -11,6 +11,7 @@ import {
 import { PAGER, type Positions } from "../../classes/page.ts";
 import type { Table, TableEntry, TableRange, TableRows } from "../../classes/table.ts";
 import { currentScope } from "../../state/calls/scope.ts";
+import { unwatched } from "../../state/determinism/watch.ts";
 import { refusal } from "../../state/errors.ts";
 import { reportErasedWrite } from "../../state/calls/warnings.ts";
 import { addedKey, decodeRow, named, type Text } from "./catalog.ts";
@@ -276,8 +277,16 @@ export class OpenTable implements Table<unknown> {
     return tables.revisions.texts(revision, fields);
   }
 
-  /** `finish` runs at once when `read` has ended. */
-  async #read<Found, R>(
+  /** `finish` runs at once when `read` has ended. The clocks of requests are not the reader's. */
+  #read<Found, R>(
+    index: string | null,
+    read: (source: Source) => Promise<Found>,
+    finish: (found: Found, source: Source) => R,
+  ): Promise<R> {
+    return unwatched(() => this.#readUnwatched(index, read, finish));
+  }
+
+  async #readUnwatched<Found, R>(
     index: string | null,
     read: (source: Source) => Promise<Found>,
     finish: (found: Found, source: Source) => R,
@@ -376,8 +385,6 @@ export class OpenTable implements Table<unknown> {
   async #waitFor(field: string): Promise<void> {
     const { backend, revisions } = this.#draft.tables;
     const { driver } = backend.caller;
-    // A computed method would take this use of the clock for its own.
-    if (this.#computed !== null) await Promise.resolve();
     const since = driver.clock.now();
     for (let pause = 1; ; pause = Math.min(2 * pause, 50)) {
       await driver.sleep(pause);

@@ -17,11 +17,7 @@ export function isDevelopment(): boolean {
 let violation: KvorumError | null = null;
 
 /** While it is set, clocks and the sources of ids are watched instead of refused. */
-let watcher: {
-  readonly shiftMs: number;
-  readonly random?: () => number;
-  readonly onUse: (problem: string) => void;
-} | null = null;
+let watcher: { readonly shiftMs: number; readonly onUse: (problem: string) => void } | null = null;
 
 const problemOf = (what: string, instead: string): string =>
   `${what} differs from copy to copy, so a replicated class cannot use it. Use ${instead}.`;
@@ -73,7 +69,7 @@ function trapsOf(date: DateConstructor): Resolved {
   return resolved([
     [globalThis, "Date", guardedDate],
     // Refused in trials too: two tosses of a coin agree too often for a comparison.
-    [Math, "random", () => watcher?.random?.() ?? refuse(problemOf("Math.random()", "context().random()"))],
+    [Math, "random", () => refuse(problemOf("Math.random()", "context().random()"))],
     watched("performance", "now", "context().now"),
     ...["instant", "plainDateISO", "plainDateTimeISO", "plainTimeISO", "zonedDateTimeISO"].map((name) =>
       watched("Temporal.Now", name, "Temporal.Instant.fromEpochMilliseconds(context().now)"),
@@ -124,22 +120,6 @@ export function withSources<R>(shiftMs: number, onUse: (problem: string) => void
 }
 
 let areTrapsSet = false;
-
-/** Runs `body` with working clocks and random sources, and tells `onUse` of each use. */
-export function watchingSources<R>(onUse: () => void, body: () => R): R {
-  const outer = watcher;
-  const real = outer?.random ?? Math.random;
-  const random = (): number => {
-    onUse();
-    return real();
-  };
-  watcher = { shiftMs: 0, onUse, random };
-  try {
-    return withTraps(body);
-  } finally {
-    watcher = outer;
-  }
-}
 
 /**
  * Runs `body` with the process's clocks and random sources replaced by functions that throw. Replacing them
