@@ -9,6 +9,7 @@ import { KvorumError } from "../../core/errors.ts";
 import { signatureOf } from "./releases/method-signature.ts";
 import type { KnownSignature } from "./releases/signature.ts";
 import { tryOut } from "../state/construct.ts";
+import { refuseDependentFields } from "../state/dependent-fields.ts";
 import { Comparison } from "../state/determinism/comparison.ts";
 import { isDevelopment } from "../state/determinism/guard.ts";
 import { refusal } from "../state/errors.ts";
@@ -39,7 +40,7 @@ export interface ClassOptions<T> {
   readonly readOnly?: readonly MethodName<T>[];
   /**
    * For a served class: methods that derive a value from fields, rows and their arguments, and change nothing. Each
-   * returns a copy of its result, which the server reuses until those change. So it should not read a clock.
+   * returns a copy of its result, which the server reuses until those change. One that reads a clock runs at each call.
    */
   readonly computed?: readonly ((keyof T & string) | (string & {}))[];
   /**
@@ -74,6 +75,11 @@ export interface ClassOptions<T> {
    * fails its call.
    */
   readonly transient?: readonly ((keyof T & string) | (string & {}))[];
+  /**
+   * For a served class: fields that get their starting value from a dependency, and are stored all the same. `serve`
+   * refuses such a field unless this option or `transient` lists it.
+   */
+  readonly stored?: readonly ((keyof T & string) | (string & {}))[];
   /** A whole number from 1. Raise it when stored fields or rows need `migrations`. Default 1. */
   readonly version?: number;
   /**
@@ -125,6 +131,7 @@ export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   getters: "",
   computed: "",
   transient: "ephemeral volatile",
+  stored: "",
   version: "",
   release: "build commit deployment",
   migrations: "migration upgrade steps",
@@ -197,6 +204,8 @@ export class Definition<T extends object = object> {
   readonly #options: object;
   readonly #hooks: readonly string[];
   readonly #readOnly: readonly string[];
+  readonly #stored: readonly string[];
+  #storesNoDependency: boolean;
   readonly #functions: ReadonlyMap<string, Method>;
   readonly #schemas: ReadonlyMap<string, StandardSchema | undefined>;
 
@@ -226,6 +235,7 @@ export class Definition<T extends object = object> {
     this.methods = namesIn("methods", options.methods ?? all, all);
     this.#readOnly = namesIn("readOnly", options.readOnly ?? [], all);
     this.transient = namesIn("transient", options.transient ?? []);
+    this.#stored = namesIn("stored", options.stored ?? []);
     this.endings = this.#checkedEndings(options.endings ?? {});
     this.endingsFirst = options.endingsFirst ?? false;
     if (typeof this.endingsFirst !== "boolean") throw badRequest("endingsFirst is true or false.");
@@ -278,14 +288,27 @@ export class Definition<T extends object = object> {
     );
     this.comparison = new Comparison(this.name);
     this.dependencies = server?.dependencies ?? [];
+    this.#storesNoDependency = this.dependencies.length === 0;
     this.report = server?.report;
     const lack = tryOut(this, (graph, initial) => {
+      const unstored = this.#stored.find((name) => initial.transient.has(name));
+      if (unstored !== undefined)
+        throw badRequest(
+          `stored lists "${unstored}", which is transient, or holds a dependency instead of a copy.`,
+        );
       checkTableSteps(tablesIn(graph), this);
       if (server !== undefined) this.members = membersOfClass(this, initial, tablesIn(graph));
       this.tables = [...tablesIn(graph).keys()];
     });
     if (lack !== null && (replicated || server !== undefined)) throw lack;
     this.canConstruct = lack === null;
+    if (this.tables !== null) this.checkDependencies("");
+  }
+
+  /** Throws if a dependency would be stored. A constructor that needs the name of its object is checked with the first. */
+  checkDependencies(object: string): void {
+    if (!this.#storesNoDependency) refuseDependentFields(this, this.#stored, object);
+    this.#storesNoDependency = true;
   }
 
   /** The class as one server runs it. Throws if it cannot be constructed with these dependencies. */

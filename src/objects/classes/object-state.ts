@@ -135,6 +135,18 @@ export class ObjectState<T extends object = object> {
     }
   }
 
+  /** Removes what was stored in fields that are now transient, such as a secret. If so, it needs a new snapshot. */
+  dropTransientFields(): boolean {
+    const graph = this.#graph;
+    const names = this.#definition.transient.filter((name) => graph.root.has(name));
+    if (names.length === 0) return false;
+    for (const name of names) graph.record(new Change("remove", graph.root, [], name));
+    graph.commit();
+    // After a rollback, the earlier class gives them their initial values again.
+    graph.fields = graph.fields.filter((name) => !names.includes(name));
+    return true;
+  }
+
   /** Follows another state by its next patch. Throws `invalid-value` for any other, and is then unchanged. */
   applyPatch(patch: string): Changed {
     try {

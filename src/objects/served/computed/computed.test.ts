@@ -4,6 +4,7 @@ import { context, map, replicated, served, servedContext, table } from "../../..
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
 import { ObjectMemory } from "../capacity/memory.ts";
+import { TableDraft } from "../tables/draft.ts";
 import { HeldRows } from "../tables/held-rows.ts";
 import { sleep } from "../tables/scene.testkit.ts";
 
@@ -213,6 +214,11 @@ test(
   "dates that are given, a mention of a clock and the clocks of other code keep no result from being reused",
   play(async ({ sim, call, errors }) => {
     const [realDate, realNow] = [Date, Date.now];
+    // Outside a simulation, Kvorum's requests for rows read the process's clocks.
+    const request = vi
+      .spyOn(TableDraft.prototype, "countRead")
+      .mockImplementation(() => void performance.now());
+    onTestFinished(() => request.mockRestore());
     const slow = idOf(async (org) => {
       await sleep(50);
       await tokens(org);

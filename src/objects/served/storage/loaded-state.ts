@@ -81,14 +81,16 @@ export class LoadedState {
   /** Rejects with what the constructor or the migration throws, or why the stored state cannot be read. */
   static async of(backend: Backend, name: string, stored: StoredFields): Promise<LoadedState> {
     const { definition, caller } = backend;
+    definition.checkDependencies(name);
     if (stored.size === 0) return new LoadedState(backend, stored, ObjectState.create(definition, name));
     const pause = (): Promise<void> => caller.driver.sleep(1);
     const { snapshot: text, pieces, patches } = storedState(stored);
     const state = await ObjectState.restoreInSlices(definition, name, text, patches.map(textOf), pause);
     const { isCurrent } = state;
     const current = await migrated(backend, name, state, progressOf(stored.get(PROGRESS_FIELD)!).tables);
+    const hasDropped = current.state.dropTransientFields();
     const loaded = new LoadedState(backend, stored, current.state);
-    loaded.wasMigrated = !isCurrent;
+    loaded.wasMigrated = !isCurrent || hasDropped;
     loaded.tables = current.tables;
     loaded.imported = current.imported;
     loaded.#largestSize = Math.max(loaded.#size, text.length);

@@ -90,7 +90,10 @@ function replace(object: unknown, names: readonly string[], handler: ProxyHandle
 
 /** Looks them up each time, since fake timers and simulations replace them too. */
 function replaceSources(): void {
-  const { process, Temporal } = globalThis as unknown as Record<string, Holder | undefined>;
+  const { crypto, performance, process, Temporal } = globalThis as unknown as Record<
+    string,
+    Holder | undefined
+  >;
   replace(Date, ["now"], READS_CLOCK);
   replace(globalThis, ["Date"], DATE);
   // Libraries recognize a date by `value.constructor === Date`.
