@@ -93,10 +93,11 @@ export const CLAIM_FIELD = "o";
 export const PROGRESS_FIELD = "m";
 /** Present while the hash has messages or channels, which have to outlast an erasure. */
 export const KEPT_FIELD = "k";
-/** These begin the fields of timers, of sent messages, of their refusals, and of background work. */
+/** These begin the fields of timers, of sent messages, of their refusals and channels, and of background work. */
 export const TIMER_PREFIX = "t";
 export const MESSAGE_PREFIX = "q";
 export const REFUSAL_PREFIX = "x";
+export const CHANNEL_PREFIX = "c";
 export const WORK_PREFIX = "b";
 /** The fields of a small object with few callers, the most common first. `.hload` answers in this order, so it is fixed. */
 export const USUAL_FIELDS: readonly string[] = [

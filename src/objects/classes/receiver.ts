@@ -20,6 +20,8 @@ export interface Delivery extends ChannelIdentity, Encoded {
   readonly method: string;
   /** If the class lacks the method, the message is to wait for a deploy instead of being refused. */
   readonly awaitsMethod: boolean;
+  /** It may run although the one before it was refused, and the sender has not acknowledged that (SM5). */
+  readonly mayPass?: true | undefined;
   /**
    * With `runsInSender`: whether a later release than the sender's has sent it, if both have names that servers have
    * run.
@@ -33,7 +35,8 @@ export interface Delivery extends ChannelIdentity, Encoded {
 /** `done` and `refused` are final: every repetition gets the same, until it is acknowledged. */
 export type Receipt =
   | { readonly kind: "done" }
-  | { readonly kind: "refused"; readonly error: ErrorRecord }
+  /** `isLast`: no later message of the channel has run. Receivers up to 1.4.0 leave it out. */
+  | { readonly kind: "refused"; readonly error: ErrorRecord; readonly isLast?: boolean }
   | { readonly kind: "too-old"; readonly horizon: number };
 
 /** A message's arguments. */

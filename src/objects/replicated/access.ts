@@ -127,9 +127,11 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
       tagOf(identity, delivery.onBehalfOf),
     );
     if (typeof outcome === "string") return { kind: "done" };
-    if (!isNoOutcome(outcome)) return { kind: "refused", error: outcome };
+    const { replies } = replica.runner;
+    if (!isNoOutcome(outcome))
+      return { kind: "refused", error: outcome, isLast: replies.lastOf("message", origin) === sequence };
     if (outcome.code !== "unknown") throw errorOf(outcome);
-    return { kind: "too-old", horizon: replica.runner.replies.horizonOf("message") };
+    return { kind: "too-old", horizon: replies.horizonOf("message") };
   }
 
   async release(object: string, { origin, stamp }: ChannelIdentity): Promise<void> {
@@ -190,7 +192,7 @@ class Following<T extends object> implements ObjectFollower {
   }
 
   lastCallOf(origin: string): number {
-    return this.#follower?.shown.replies.lastOfSession(origin) ?? 0;
+    return this.#follower?.shown.replies.lastOf("session", origin) ?? 0;
   }
 
   close(): void {

@@ -43,8 +43,8 @@ export interface ServedContext<Db = Untyped> extends CallContext {
   readonly signal: RealAbortSignal;
   /**
    * `send(db.accounts, "bob").deposit(5)` sends a message to a served or a replicated object. It commits with
-   * the call, and then runs exactly once, after this object's earlier messages to that one. Throws
-   * `overloaded` while 10,000 messages, or 8 MiB of arguments, wait or are kept as `refused`.
+   * the call, and then runs exactly once, after this object's earlier messages to that one, even if one of those is
+   * refused at first. Throws `overloaded` while 10,000 messages, or 8 MiB of arguments, are `undelivered`.
    */
   readonly send: <Keyspace extends Receiving<unknown>>(
     keyspace: Keyspace,
@@ -53,7 +53,7 @@ export interface ServedContext<Db = Untyped> extends CallContext {
   ) => Messages<Keyspace>;
   /** How many messages of this object wait or are kept as `refused`, as for pacing a large fan-out. */
   readonly undelivered: number;
-  /** The messages of this object that were refused, and that no `onRefused` has taken back. */
+  /** The messages of this object that were refused, and are neither on their way again nor taken back by `onRefused`. */
   readonly refused: readonly RefusedMessage[];
   /** In a method that runs as `onRefused`: the message, and the receiver's error. */
   readonly refusal: MessageRefusal | undefined;

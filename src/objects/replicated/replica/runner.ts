@@ -162,6 +162,10 @@ export class EntryRunner<T extends object> {
     if (refusal) return this.#unchanged(refusal.outcome ?? NOT_RUN, refusal.isSkipped);
     const answer = call === null ? undefined : replies.answer(call, running.time);
     if (answer !== undefined) return this.#unchanged(answer, true);
+    // A repair must run what has run before, even if an earlier message now throws.
+    const isNew = running.original === undefined && !entry.isOld;
+    if (isNew && call !== null && replies.isBehindRefusal(call.identity))
+      return this.#unchanged(HELD_UP, true);
     const has = (name: string): boolean => this.classOf(entry.version)?.has(name) === true;
     if (running.isForeign && !(has(method) && has(tag?.[2] || method))) return this.#unchanged(NOT_RUN, true);
     if (running.standsIn && !this.#understands(entry, at)) return this.#unchanged(NOT_UNDERSTOOD, true);
@@ -221,6 +225,8 @@ export const NOT_UNDERSTOOD = /* @__PURE__ */ refused(
   "contended",
   "The call was not run: its copy fell silent, and the copy that went on has another release. Make it again.",
 );
+
+const HELD_UP = /* @__PURE__ */ refused("conflict", "An earlier message was refused.");
 
 const NOT_RUN = /* @__PURE__ */ refused(
   "contended",

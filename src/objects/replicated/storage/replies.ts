@@ -101,10 +101,23 @@ export class Replies {
     return this.#tables.get(kind)?.horizon ?? 0;
   }
 
-  /** The highest sequence number of the session that has run, settled or not, or 0. */
-  lastOfSession(name: string): number {
-    const tentative = this.#tentative.get(`session ${name}`)?.at(-1)?.identity[2];
-    return tentative ?? this.#tables.get("session")?.origins.get(name)?.last ?? 0;
+  /** The highest sequence number of the origin that has run, settled or not, or 0. */
+  lastOf(kind: "session" | "message", name: string): number {
+    const tentative = this.#tentative.get(`${kind} ${name}`)?.at(-1)?.identity[2];
+    return tentative ?? this.#tables.get(kind)?.origins.get(name)?.last ?? 0;
+  }
+
+  /** Whether it is a message behind a refusal that its sender has not acknowledged (../../served/schedule/SPEC.md, SM5). */
+  isBehindRefusal([kind, name, sequence, acknowledged]: Identity): boolean {
+    if (kind !== "message" || sequence <= acknowledged) return false;
+    const tentative = this.#tentative.get(`${kind} ${name}`)?.at(-1)?.reply;
+    const before =
+      tentative ??
+      this.#tables
+        .get(kind)
+        ?.origins.get(name)
+        ?.replies.get(sequence - 1);
+    return before !== undefined && typeof before[1] !== "string";
   }
 
   /** Notes that calls with stamps up to `time` may have run without a trace here. */

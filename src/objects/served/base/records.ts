@@ -1,6 +1,12 @@
 /** The fields of an object's hash that hold its schedule, each a JSON value (../schedule/SPEC.md, "Fields"). */
 import { bytesOfText, textOf } from "../../../api/objects/messages.ts";
-import { MESSAGE_PREFIX, REFUSAL_PREFIX, TIMER_PREFIX, WORK_PREFIX } from "../../../api/objects/served.ts";
+import {
+  CHANNEL_PREFIX,
+  MESSAGE_PREFIX,
+  REFUSAL_PREFIX,
+  TIMER_PREFIX,
+  WORK_PREFIX,
+} from "../../../api/objects/served.ts";
 import { WAITING_PREFIX } from "../../../api/objects/waiting.ts";
 import type { Fields, StoredFields } from "./fields.ts";
 
@@ -8,7 +14,7 @@ const PREFIXES = {
   timer: TIMER_PREFIX,
   message: MESSAGE_PREFIX,
   refusal: REFUSAL_PREFIX,
-  channel: "c",
+  channel: CHANNEL_PREFIX,
   sender: "i",
   times: "n",
   work: WORK_PREFIX,

@@ -167,11 +167,11 @@ test("a failing timer keeps its id and age, and a discard ends only what it name
       shop.pay([-2], "tills", { onRefused: "take" }),
       shop.pay([-3], "copies"),
     ]);
-    const first = await listed("message refused", "timer failing", "timer failing");
+    const first = await listed("message failing", "timer failing", "timer failing");
     await sim.sleep(8000);
     expect(await shop.discard(first.find(({ what }) => what.includes("onRefused"))!.id, "other")).toBe(1);
     const { id, since } = first.find(({ what }) => what === 'The timer "hold -1" with take()')!;
-    expect(await listed("message refused", "timer failing")).toContainEqual(
+    expect(await listed("message failing", "timer failing")).toContainEqual(
       expect.objectContaining({ id, since, reason: "a bug" }),
     );
     bug = nothing;
@@ -265,15 +265,16 @@ test("an index entry whose removal was lost goes within a minute", () =>
   }));
 
 test.each(seeds(extent({ gate: 2, soak: 20 })))(
-  "concurrent retries under faults take effect once: seed %i",
+  "concurrent retries under faults take effect once and in order: seed %i",
   (seed) =>
     play(async ({ serve, shop, till, listed, sim, until }) => {
       const servers = await Promise.all([serve("shops"), serve("shops"), serve("tills")]);
       const [sent, set]: [number[], number[]] = [[], []];
       for (let round = 1; round <= 6; round++) {
+        await until(async () => (await till.read()).length >= sent.length);
         bug = fail;
-        await Promise.all([shop.pay([-round, round]), shop.later(-round, 1)]);
-        sent.push(-round, round);
+        await Promise.all([shop.pay([round, -round, 10 * round]), shop.later(-round, 1)]);
+        sent.push(round, -round, 10 * round);
         set.push(-round);
         await until(async () => (await till.read()).includes(round));
         await sim.sleep(300);
@@ -291,7 +292,7 @@ test.each(seeds(extent({ gate: 2, soak: 20 })))(
       await until(async () => (await shop.retry()) === 0 && (await till.read()).length >= sent.length);
       await listed();
       await sim.sleep(2000);
-      expect((await till.read()).toSorted((a, b) => a - b)).toEqual(sent.sort((a, b) => a - b));
+      expect(await till.read()).toEqual(sent);
       expect((await shop.read()).toSorted((a, b) => b - a)).toEqual(set);
     }, seed),
 );

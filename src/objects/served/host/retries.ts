@@ -74,7 +74,7 @@ function retry(activation: OwnedActivation, { timers, work, sent, waiting }: Sch
     if (sent.refused.has(message.id)) {
       sent.discard(message.id);
       scheduleRunner.send(adopted(message));
-    } else scheduleRunner.restart(sent.rewrite(message, adopted));
+    } else scheduleRunner.restart(sent.resend(sent.rewrite(message, adopted)));
   }
   return true;
 }

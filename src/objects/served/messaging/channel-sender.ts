@@ -3,6 +3,7 @@
  *
  * ```
  *   open ── nothing waits for a while ──▶ closed ── the receiver has released it ──▶ removed
+ *     └──── a message is refused ──▶ closed and held ── released, and it is time ──▶ replaced
  * ```
  */
 import { OVERDUE_MS } from "../../../api/objects/waiting.ts";
@@ -25,7 +26,7 @@ const WINDOW_LENGTH = 256 * 1024;
 /** Messages that follow each other within this time share the cost of a channel. */
 export const LINGER_MS = 500;
 const RETRIES: Backoff = { base: 50, cap: 5000 };
-/** How long a message without `onRefused` waits for a deploy that brings its method. */
+/** How long a message without `onRefused` asks servers for a method that they lack, before it counts as refused. */
 const DEPLOY_MS = 600_000;
 
 /** The sending object. */
@@ -42,6 +43,7 @@ export interface SendingObject {
   inTurn(channel: Channel, step: () => Promise<void>): Promise<void>;
   onDelayed(channel: Channel, error: ErrorRecord): void;
   onRefused(refused: Refused): void;
+  onHeld(channel: Channel, error: ErrorRecord): void;
   onReleased(channel: Channel): void;
 }
 
@@ -52,6 +54,8 @@ export class ChannelSender {
   readonly #withdrawal = new AbortController();
   #isStopped = false;
   #failures = 0;
+  /** The size of the next window. Small after a refusal, since all behind the next one would be sent in vain. */
+  #width: number;
   #lastReported = "";
   #endPause: (() => void) | null = null;
 
@@ -59,6 +63,7 @@ export class ChannelSender {
     this.#object = object;
     this.#sent = sent;
     this.#channel = channel;
+    this.#width = channel.hold === undefined ? WINDOW : 1;
     // Later, since the call that opens the channel has yet to join a commit.
     void Promise.resolve().then(() => this.#run());
   }
@@ -87,7 +92,8 @@ export class ChannelSender {
     const { driver } = this.#object.host.caller;
     while (!this.#isStopped && !driver.closed) {
       try {
-        if (this.#channel.isClosed) await this.#inTurn(() => this.#release());
+        if (this.#channel.isReleased) await this.#waitForRetry();
+        else if (this.#channel.isClosed) await this.#inTurn(() => this.#release());
         else if (this.#channel.waiting.length > 0) await this.#inTurn(() => this.#deliver());
         else await this.#linger();
         this.#failures = 0;
@@ -107,13 +113,15 @@ export class ChannelSender {
     const channel = this.#channel;
     const { host } = this.#object;
     const { origin, stamp, next, end = Infinity } = channel;
-    const messages = windowOf(channel.waiting, Math.min(end - next, this.#failures === 0 ? WINDOW : 1));
+    const messages = windowOf(channel.waiting, Math.min(end - next, this.#failures === 0 ? this.#width : 1));
     const receiver = await this.#receiverAfterCommit();
     if (receiver === null) return;
     const areLater = receiver.runsInSender ? await areFromLater(messages, host) : [];
+    channel.lastSent = Math.max(channel.lastSent, next + messages.length - 1);
     const delivered = Promise.allSettled(
       messages.map(async ({ method, args, signature, onRefused, sentAt, onBehalfOf }, at) => {
-        const awaitsMethod = onRefused === undefined && host.time() - sentAt < DEPLOY_MS;
+        const awaitsMethod =
+          onRefused === undefined && (receiver.runsInSender ?? host.time() - sentAt < DEPLOY_MS);
         const sequence = next + at;
         return this.#deliverTo(receiver, {
           origin,
@@ -124,6 +132,7 @@ export class ChannelSender {
           args,
           signature,
           awaitsMethod,
+          mayPass: at === 0 || holdsUp(messages[at - 1]!) ? undefined : true,
           isFromLater: areLater[at],
           sentAt,
           onBehalfOf,
@@ -132,21 +141,44 @@ export class ChannelSender {
     );
     const outcomes = await (this.#failures === 0 ? this.#object.sending(channel, delivered) : delivered);
     if (this.#isStopped) return;
-    const errors: (ErrorRecord | null)[] = [];
+    const receipts: Receipt[] = [];
     for (const outcome of outcomes) {
-      if (outcome.status === "rejected" || outcome.value.kind === "too-old") break;
-      errors.push(outcome.value.kind === "refused" ? outcome.value.error : null);
+      if (outcome.status === "fulfilled") receipts.push(outcome.value);
+      else if (receipts.length === 0) throw outcome.reason;
+      else break;
     }
-    const first = outcomes[0]!;
-    if (first.status === "rejected") throw first.reason;
     this.#lastReported = "";
+    await this.#settle(messages, receipts);
+  }
+
+  /** `receipts`: those of the first messages, at least one. */
+  async #settle(messages: readonly Message[], receipts: readonly Receipt[]): Promise<void> {
+    const [channel, first] = [this.#channel, receipts[0]!];
+    if (first.kind === "too-old")
+      return this.#update(() =>
+        this.#sent.restamp(channel, Math.max(this.#object.host.time(), first.horizon + 1)),
+      );
+    const errors: (ErrorRecord | null)[] = [];
+    for (const receipt of receipts) {
+      if (receipt.kind === "too-old") break;
+      errors.push(receipt.kind === "refused" ? receipt.error : null);
+    }
+    const endsRefused = errors.at(-1) !== null;
+    this.#width =
+      endsRefused && errors.length < messages.length ? errors.length : Math.min(WINDOW, 2 * this.#width);
+    if (endsRefused && holdsUp(messages[errors.length - 1]!)) {
+      // Only a receipt that is asked for alone shows that no later message has run, and none is on its way.
+      if (messages.length > 1) {
+        errors.pop();
+        this.#width = 1;
+      } else if (first.kind === "refused" && (first.isLast === true || channel.lastSent <= channel.next))
+        return this.#update(() => this.#object.onHeld(channel, first.error));
+    }
     const ranAll = errors.length === channel.waiting.length && errors.every((error) => error === null);
     // No message waits for these receipts, so they commit with the next one, or with the channel's closing.
     if (ranAll && channel.end === undefined) return void this.#sent.settle(channel, errors);
     await this.#update(() => {
-      if (first.value.kind === "too-old")
-        this.#sent.restamp(channel, Math.max(host.time(), first.value.horizon + 1));
-      else for (const refused of this.#sent.settle(channel, errors)) this.#object.onRefused(refused);
+      for (const refused of this.#sent.settle(channel, errors)) this.#object.onRefused(refused);
     });
   }
 
@@ -178,8 +210,20 @@ export class ChannelSender {
   async #release(): Promise<void> {
     const { object, origin, stamp } = this.#channel;
     await (await this.#receiverAfterCommit())?.release(object, { origin, stamp });
-    if (!this.#isStopped) await this.#update(() => this.#object.onReleased(this.#channel));
+    if (this.#isStopped) return;
+    await this.#update(() =>
+      this.#channel.hold?.until ? this.#sent.noteReleased(this.#channel) : this.#end(),
+    );
+  }
+
+  #waitForRetry(): Promise<void> {
+    const left = (this.#channel.hold?.until ?? 0) - this.#object.host.time();
+    return left > 0 ? this.#pause(left) : this.#update(() => this.#end());
+  }
+
+  #end(): void {
     this.#stop();
+    this.#object.onReleased(this.#channel);
   }
 
   /** Waits for the commit, so that every owner gives a number the same message. Null if this one has to stop. */
@@ -210,6 +254,9 @@ export class ChannelSender {
     host.report(Object.assign(new KvorumError(code, problem), { cause: error }), name);
   }
 }
+
+/** Whether the later messages of its channel wait if it is refused (SM6). */
+const holdsUp = ({ onRefused }: Message): boolean => onRefused === undefined;
 
 export const describe = ({ method, object, keyspace }: Message, sender: string): string =>
   `The message ${method}() from ${JSON.stringify(sender)} to ${JSON.stringify(object)} of "${keyspace}"`;

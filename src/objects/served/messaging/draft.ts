@@ -23,7 +23,7 @@ interface Schedule {
 export interface SendOptions {
   /**
    * The sender's method that runs, with the message's arguments, if the receiver throws or lacks the method.
-   * Default: the message is reported to `onError`, and kept in `servedContext().refused`.
+   * Default: the message is reported to `onError`, and repeated like a timer. Later messages to that receiver wait.
    */
   readonly onRefused?: string;
 }
@@ -39,7 +39,7 @@ export interface MessageRefusal {
 }
 
 export interface RefusedMessage extends MessageRefusal {
-  /** Sends it again, after all that were sent since. */
+  /** Sends it again at once, before the messages that it holds up. */
   resend(): void;
   discard(): void;
 }
@@ -71,6 +71,8 @@ export class MessageDraft {
   readonly unsent: Unsent[] = [];
   /** The ids of refused messages. */
   readonly discarded = new Set<number>();
+  /** The ids of those that hold up their channels, and keep their places. */
+  readonly resent = new Set<number>();
   readonly #run: Drafting;
   readonly #schedule: Schedule | null;
   readonly #handles: ReadonlyMap<string, object>;
@@ -93,6 +95,7 @@ export class MessageDraft {
   reset(): void {
     this.unsent.length = 0;
     this.discarded.clear();
+    this.resent.clear();
     this.#count = this.#schedule?.sent.count ?? 0;
     this.#length = this.#schedule?.sent.length ?? 0;
   }
@@ -131,17 +134,18 @@ export class MessageDraft {
 
   /** Without those whose `onRefused` has yet to be tried. */
   refused(): RefusedMessage[] {
-    const list: RefusedMessage[] = [];
-    for (const [id, refused] of this.#schedule?.sent.refused ?? []) {
-      if (this.discarded.has(id) || this.#schedule!.timers.get(timerOfRefused(id))?.failures === 0) continue;
-      const discard = (): void => this.discard(refused);
-      const resend = (): void => {
-        discard();
-        this.#add(refused.message);
+    if (this.#schedule === null) return [];
+    const { sent, timers } = this.#schedule;
+    const ids = [...sent.refused.keys(), ...sent.held.keys()].sort((a, b) => a - b);
+    return ids.flatMap((id) => {
+      const refused = this.#refusalOf(id);
+      if (refused === undefined || timers.get(timerOfRefused(id))?.failures === 0) return [];
+      return {
+        ...this.describe(refused),
+        discard: () => this.discard(refused),
+        resend: () => this.#resend(refused),
       };
-      list.push({ ...this.describe(refused), discard, resend });
-    }
-    return list;
+    });
   }
 
   describe({ message: { keyspace, object, method, args }, error }: Refused): MessageRefusal {
@@ -151,20 +155,48 @@ export class MessageDraft {
 
   discard(refused: Refused): void {
     const { id, args } = refused.message;
-    this.#run.check("refused");
-    // A generator may have held it while other calls ran.
-    if (this.discarded.has(id) || this.#schedule!.sent.refused.get(id) !== refused)
-      throw badRequest("This message was already resent or discarded.");
+    this.#checkOpen(refused);
     this.discarded.add(id);
     this.#count--;
     this.#length -= args.length;
   }
 
+  #resend(refused: Refused): void {
+    const { message } = refused;
+    this.#checkOpen(refused);
+    if (this.#schedule!.sent.held.has(message.id)) return void this.resent.add(message.id);
+    this.discard(refused);
+    this.#add(message);
+  }
+
+  #refusalOf(id: number): Refused | undefined {
+    return this.discarded.has(id) || this.resent.has(id) ? undefined : this.#schedule!.sent.refusalOf(id);
+  }
+
+  #checkOpen({ message, error }: Refused): void {
+    this.#run.check("refused");
+    // A generator may have held it while other calls ran.
+    if (this.#refusalOf(message.id)?.error !== error)
+      throw badRequest("This message was already resent or discarded.");
+  }
+
   #add(message: Unsent): void {
-    if (this.#count >= MAX_MESSAGES || this.#length + message.args.length > MAX_ARGUMENTS_LENGTH) {
+    const sent = this.#schedule?.sent;
+    const channel = sent?.channelTo(message);
+    // Held channels may have used up the limits, so the others get as much again.
+    const share = channel?.hold === undefined && sent !== undefined && sent.held.size > 0 ? 2 : 1;
+    if (
+      this.#count >= share * MAX_MESSAGES ||
+      this.#length + message.args.length > share * MAX_ARGUMENTS_LENGTH
+    ) {
       const problem = `An object keeps at most ${MAX_MESSAGES} waiting or refused messages, with 8 MiB of arguments.`;
-      const hint = "See that their receivers are served, and resend or discard servedContext().refused.";
-      throw refusal(new KvorumError("overloaded", `${problem} ${hint}`));
+      const cause =
+        channel?.hold === undefined
+          ? "See that their receivers are served."
+          : `Those to ${JSON.stringify(message.object)} wait behind one that was refused: ${channel.hold.error.message}`;
+      throw refusal(
+        new KvorumError("overloaded", `${problem} ${cause}`, "`kvorum object waiting` lists them."),
+      );
     }
     this.#count++;
     this.#length += message.args.length;

@@ -40,7 +40,7 @@ export class ChannelInbox {
   }
 
   /** Null if the message is to run. `floor` covers the channels of a hash that has expired. */
-  verdictOn({ origin, sequence, acknowledged, stamp }: Delivery, floor: number): Verdict | null {
+  verdictOn({ origin, sequence, acknowledged, stamp, mayPass }: Delivery, floor: number): Verdict | null {
     const sender = this.#senders.get(origin);
     if (sender === undefined) {
       const horizon = Math.max(this.horizon, floor);
@@ -49,8 +49,10 @@ export class ChannelInbox {
         return { kind: "later", code: "overloaded", problem: `${MAX_CHANNELS} objects are sending to it.` };
     } else if (sequence <= sender.last) {
       const error = sender.errors.find(([refused]) => refused === sequence)?.[1];
-      return error === undefined ? { kind: "done" } : { kind: "refused", error };
-    }
+      const isLast = sequence === sender.last;
+      return error === undefined ? { kind: "done" } : { kind: "refused", error, isLast };
+    } else if (mayPass !== true && acknowledged <= sender.last && sender.errors.at(-1)?.[0] === sender.last)
+      return { kind: "later", code: "overloaded", problem: "An earlier message was refused." };
     // A receiver that was restored from a backup goes on with what the sender still has.
     if (sequence === Math.max((sender?.last ?? 0) + 1, acknowledged)) return null;
     return { kind: "later", code: "overloaded", problem: "An earlier message has yet to arrive." };
@@ -68,7 +70,7 @@ export class ChannelInbox {
     const sender = { last: sequence, errors };
     this.#senders.set(origin, sender);
     this.#records.put("sender", origin, sender);
-    return error === null ? { kind: "done" } : { kind: "refused", error };
+    return error === null ? { kind: "done" } : { kind: "refused", error, isLast: true };
   }
 
   release({ origin, stamp }: ChannelIdentity): void {

@@ -1,11 +1,12 @@
 /** The messages that an object has sent, until their receivers have run them (../schedule/SPEC.md). */
+import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import type { Encoded } from "../../classes/receiver.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
 import { withoutFrames } from "../../state/calls/frames.ts";
 import { type Records, recordsIn } from "../base/records.ts";
 import type { StoredFields } from "../base/fields.ts";
 
-interface Address {
+export interface Address {
   readonly keyspace: string;
   readonly object: string;
 }
@@ -27,6 +28,16 @@ export interface Refused {
   readonly error: ErrorRecord;
 }
 
+/** The refusal of a channel's first message, which holds up the others until that has run or is discarded (SM6). */
+export interface Hold {
+  /** That of the message. */
+  readonly id: number;
+  readonly error: ErrorRecord;
+  readonly failures: number;
+  /** When it is sent again. Null once it may be on its way. */
+  readonly until: number | null;
+}
+
 interface StoredChannel extends Address {
   readonly origin: string;
   stamp: number;
@@ -36,17 +47,28 @@ interface StoredChannel extends Address {
   isClosed: boolean;
   /** The sequence number at which it closes. Absent until it is first loaded. */
   end?: number;
+  hold?: Hold | undefined;
+  /** Its receiver has forgotten it, and it stays only for its hold. */
+  isReleased?: true;
 }
 
 export interface Channel extends StoredChannel {
   readonly waiting: Message[];
+  /** No owner has sent a higher sequence number. */
+  lastSent: number;
 }
+
+/** Like those of timers. */
+const RETRIES: Backoff = { base: 1000, cap: 3_600_000 };
 
 /** No keyspace's name has a space. */
 const keyOf = ({ keyspace, object }: Address): string => `${keyspace} ${object}`;
 
 export class SentMessages {
   readonly channels = new Map<string, Channel>();
+  /** The channels with a hold, by the id of its message. */
+  readonly held = new Map<number, Channel>();
+  /** The refused messages that have left their channels: those with `onRefused`, and those that were overtaken. */
   readonly refused = new Map<number, Refused>();
   /** The waiting and the refused messages by their ids, and the characters of their arguments. */
   readonly all = new Map<number, Message>();
@@ -58,7 +80,7 @@ export class SentMessages {
   constructor(records: Records, stored: StoredFields) {
     this.#records = records;
     for (const channel of recordsIn<StoredChannel>(stored, "channel").values())
-      this.channels.set(keyOf(channel), { ...channel, waiting: [] });
+      this.channels.set(keyOf(channel), { ...channel, waiting: [], lastSent: Infinity });
     const errors = recordsIn<ErrorRecord>(stored, "refusal");
     for (const message of [...recordsIn<Message>(stored, "message").values()].sort((a, b) => a.id - b.id)) {
       const error = errors.get(String(message.id));
@@ -69,6 +91,7 @@ export class SentMessages {
     // If the hash comes from a backup, the receiver may have seen the channel's next numbers.
     for (const channel of this.channels.values()) {
       channel.end ??= channel.next + channel.waiting.length;
+      channel.lastSent = channel.end - 1;
       channel.isClosed ||= channel.waiting.length === 0;
       this.#save(channel);
     }
@@ -80,6 +103,25 @@ export class SentMessages {
 
   get isEmpty(): boolean {
     return this.channels.size === 0 && this.count === 0;
+  }
+
+  /** When a channel next has something to do: at once, unless all are held. */
+  get dueAt(): number {
+    let at = this.channels.size > this.held.size ? 0 : Infinity;
+    for (const { hold, isReleased } of this.held.values())
+      at = Math.min(at, (isReleased && hold!.until) || 0);
+    return at;
+  }
+
+  /** A message that was refused, and is not on its way again. */
+  refusalOf(id: number): Refused | undefined {
+    const hold = this.held.get(id)?.hold;
+    if (hold === undefined) return this.refused.get(id);
+    return hold.until === null ? undefined : { message: this.all.get(id)!, error: hold.error };
+  }
+
+  channelTo(to: Address): Channel | undefined {
+    return this.channels.get(keyOf(to));
   }
 
   add(unsent: Unsent, now: number, newId: () => string): Channel {
@@ -95,8 +137,9 @@ export class SentMessages {
   settle(channel: Channel, errors: readonly (ErrorRecord | null)[]): Refused[] {
     channel.next += errors.length;
     if (channel.next === channel.end) channel.isClosed = true;
+    const settled = channel.waiting.splice(0, errors.length);
     this.#save(channel);
-    return channel.waiting.splice(0, errors.length).flatMap((message, at) => {
+    return settled.flatMap((message, at) => {
       const error = errors[at]!;
       if (error === null) {
         this.#forget(message);
@@ -108,6 +151,27 @@ export class SentMessages {
       this.#records.put("refusal", message.id, kept);
       return { message, error };
     });
+  }
+
+  /** The first message was refused, and no later one has run. All get new numbers, so the channel closes. */
+  hold(channel: Channel, error: ErrorRecord, now: number): void {
+    const failures = (channel.hold?.failures ?? 0) + 1;
+    const until = now + delayAfter(failures, RETRIES);
+    channel.hold = { id: channel.waiting[0]!.id, error: withoutFrames(error), failures, until };
+    channel.isClosed = true;
+    this.#save(channel);
+  }
+
+  /** Has the message that holds up the channel, if any, sent again at once. */
+  resend(channel: Channel): Channel {
+    channel.hold &&= { ...channel.hold, until: null };
+    this.#save(channel);
+    return channel;
+  }
+
+  noteReleased(channel: Channel): void {
+    channel.isReleased = true;
+    this.#save(channel);
   }
 
   discard(id: number): void {
@@ -153,17 +217,28 @@ export class SentMessages {
   remove(channel: Channel, now: number, newId: () => string): Channel | null {
     this.channels.delete(keyOf(channel));
     this.#records.remove("channel", channel.origin);
-    return channel.waiting.length === 0 ? null : this.#open(channel, channel.waiting, now, newId());
+    if (channel.waiting.length === 0) return null;
+    const successor = this.#open(channel, channel.waiting, now, newId());
+    successor.hold = channel.hold;
+    return this.resend(successor);
   }
 
   #open({ keyspace, object }: Address, waiting: Message[], stamp: number, origin: string): Channel {
-    const channel = { keyspace, object, origin, stamp, next: 1, isClosed: false, waiting };
+    const channel = { keyspace, object, origin, stamp, next: 1, isClosed: false, waiting, lastSent: 0 };
     this.channels.set(keyOf(channel), channel);
     this.#save(channel);
     return channel;
   }
 
-  #save({ waiting: _waiting, ...stored }: Channel): void {
+  /** A hold ends when its message has left the channel, in whichever way and under whichever release. */
+  #save(channel: Channel): void {
+    const { hold } = channel;
+    if (hold !== undefined && hold.id === channel.waiting[0]?.id) this.held.set(hold.id, channel);
+    else if (hold !== undefined) {
+      if (this.held.get(hold.id) === channel) this.held.delete(hold.id);
+      channel.hold = undefined;
+    }
+    const { waiting: _waiting, lastSent: _lastSent, ...stored } = channel;
     this.#records.put("channel", stored.origin, stored);
   }
 

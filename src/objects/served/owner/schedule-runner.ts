@@ -8,7 +8,7 @@ import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
 import type { Pool } from "../capacity/pool.ts";
-import type { Channel, Refused, Unsent } from "../messaging/sent.ts";
+import type { Channel, Message, Refused, Unsent } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
 import { MAX_TIMERS_MS } from "./fair-order.ts";
 import { Run, type RunHost } from "./run.ts";
@@ -288,18 +288,22 @@ export class ScheduleRunner implements SendingObject {
   #saveMessages({ messageDraft }: Run): void {
     if (messageDraft === null) return;
     const { sent, timers } = this.#loaded.needSchedule();
+    for (const id of messageDraft.resent) this.restart(sent.resend(sent.held.get(id)!));
     for (const id of messageDraft.discarded) {
-      sent.discard(id);
+      if (sent.held.has(id)) this.restart(sent.skip(sent.held.get(id)!, 1));
+      else sent.discard(id);
       timers.remove(timerOfRefused(id));
     }
     for (const unsent of messageDraft.unsent) this.send(unsent);
   }
 
   send(unsent: Unsent): void {
-    this.#dispatch(this.#schedule!.sent.add(unsent, this.host.time(), () => this.#newId()));
+    const channel = this.#schedule!.sent.add(unsent, this.host.time(), () => this.#newId());
+    if (channel.hold?.until) this.waiting.noteHeld(channel);
+    else this.#dispatch(channel);
   }
 
-  /** Begins anew with a channel whose messages an operator has changed. */
+  /** Begins anew with a channel whose waiting messages have changed. */
   restart(channel: Channel): void {
     this.#senders?.get(channel)?.withdraw();
     this.#senders?.delete(channel);
@@ -346,16 +350,32 @@ export class ScheduleRunner implements SendingObject {
     const { id: refused, onRefused: method } = message;
     if (method === undefined) {
       this.waiting.noteRefused({ message, error });
-      const problem = `${describe(message, this.name)} was refused, and is kept in servedContext().refused: ${error.message}`;
-      const hint =
-        "Send it again with `kvorum object retry`, or in a method of the sender. The option onRefused handles refusals.";
-      return this.host.report(
-        Object.assign(new KvorumError("aborted", problem, hint), { cause: errorOf(error) }),
-        this.name,
+      return this.#reportRefusal(
+        message,
+        error,
+        "was refused and overtaken, and is kept in servedContext().refused",
       );
     }
     const [name, id, at] = [timerOfRefused(refused), this.#newId(), this.host.time()];
     this.#schedule!.timers.set({ name, id, at, method, args: NO_ARGUMENTS, failures: 0, refused });
+  }
+
+  onHeld(channel: Channel, error: ErrorRecord): void {
+    const isKnown = channel.hold?.error.message === error.message;
+    this.#schedule!.sent.hold(channel, error, this.host.time());
+    this.waiting.noteHeld(channel);
+    if (!isKnown)
+      this.#reportRefusal(channel.waiting[0]!, error, "was refused, and is repeated while later ones wait");
+  }
+
+  #reportRefusal(message: Message, error: ErrorRecord, fate: string): void {
+    const problem = `${describe(message, this.name)} ${fate}: ${error.message}`;
+    const hint =
+      "Mend the cause and use `kvorum object retry`, or discard it. The option onRefused handles refusals.";
+    this.host.report(
+      Object.assign(new KvorumError("aborted", problem, hint), { cause: errorOf(error) }),
+      this.name,
+    );
   }
 
   onReleased(channel: Channel): void {

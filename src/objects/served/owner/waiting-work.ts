@@ -89,6 +89,10 @@ export class WaitingWork {
     );
   }
 
+  noteHeld(channel: Channel): void {
+    this.noteChannel(channel, whyOf(channel.hold!.error, "failing"));
+  }
+
   noteTrigger({ table, method }: Pick<Backlog, "table" | "method">, why: Why): void {
     this.#note("trigger", table, { what: `The trigger ${method}() of ${table}`, method }, why);
   }
@@ -100,7 +104,8 @@ export class WaitingWork {
       const [first] = channel.waiting;
       if (first === undefined) continue;
       const known = waiting.get("message", String(first.id));
-      if (known !== undefined || this.#host.time() - first.sentAt >= OVERDUE_MS)
+      if (channel.hold?.until) this.noteHeld(channel);
+      else if (known !== undefined || this.#host.time() - first.sentAt >= OVERDUE_MS)
         this.noteChannel(channel, known ?? { cause: "receiver", reason: "Its receiver has not answered." });
     }
     for (const [id, refused] of sent.refused)

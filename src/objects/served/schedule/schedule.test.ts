@@ -13,17 +13,20 @@ import {
   type TimerOptions,
 } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
+import { ChannelInbox } from "../messaging/inbox.ts";
 import { ObjectStore } from "../owner/store.ts";
 import { DueIndex } from "./due-index.ts";
 
-const seen = { errors: [] as string[], times: [] as number[] };
+const seen = { errors: [] as string[], times: [] as number[], refusals: 0, isMended: false };
 
 class Till {
   log: unknown[] = [];
 
   take(value: number): void {
     this.log.push(value);
-    if (value < 0) throw new Error("negative");
+    if (value >= 0 || seen.isMended) return;
+    seen.refusals++;
+    throw new Error("negative");
   }
   read(): unknown[] {
     return this.log;
@@ -116,7 +119,7 @@ interface Scene extends Simulation<Keyspaces> {
 
 const play = (story: (scene: Scene) => Promise<void>) => () =>
   simulate({ keyspaces, nodes: 1, seed: 1, faults: [], timeLimit: 3_600_000 }, async (sim) => {
-    Object.assign(seen, { errors: [], times: [] });
+    Object.assign(seen, { errors: [], times: [], refusals: 0, isMended: false });
     const options = {
       idle: 200,
       ttl: 1000,
@@ -182,27 +185,110 @@ describe("messages", () => {
     }),
   );
 
-  test.each(["tills", "copies"] as const)(
-    "that a receiver in %s refuses run onRefused, or else are reported and kept",
-    (to) =>
-      play(async ({ db, shop, serveTills, sleep }) => {
+  describe.each(["tills", "copies"] as const)("that a receiver in %s refuses", (to) => {
+    const logOf = async ({ db }: Scene): Promise<unknown[]> =>
+      (to === "tills" ? db.tills.get("t") : await db.copies.open("t")).call.read();
+
+    test(
+      "run onRefused, and let the later ones pass",
+      play(async (scene) => {
+        const { shop, serveTills, sleep } = scene;
         await serveTills();
-        await shop.pay(to, [1, -2], { onRefused: "_refund" });
-        await shop.pay(to, [-3, 4]);
-        await sleep(2000);
-        expect(await (to === "tills" ? db.tills.get("t") : await db.copies.open("t")).call.read()).toEqual([
-          1, 4,
-        ]);
-        expect(await shop.read()).toEqual([[-2, "negative"]]);
+        await shop.pay(to, [1, -2, -3, 4], { onRefused: "_refund" });
+        await sleep(900);
+        expect(await logOf(scene)).toEqual([1, 4]);
+        expect(await shop.read()).toEqual([-2, -3].map((value) => [value, "negative"]));
+        expect(seen.errors).toEqual([]);
+      }),
+    );
+
+    test(
+      "hold up the later ones until they are discarded or run, also those that were on their way",
+      play(async (scene) => {
+        const { shop, serveTills, sleep } = scene;
+        await serveTills();
+        await shop.pay(to, [1, -2, 3, -4, 5]);
+        await sleep(20_000);
+        await shop.pay(to, [6], { onRefused: "_refund" });
         expect(seen.errors).toEqual([
           expect.stringContaining(`take() from "s" to "t" of "${to}" was refused`),
         ]);
         for (const how of ["resend", "discard"] as const) {
-          expect(await shop.settle(how)).toEqual([["t", "take", [-3], "negative"]]);
+          expect(await logOf(scene)).toEqual([1]);
+          expect(await shop.settle(how)).toEqual([["t", "take", [-2], "negative"]]);
           await sleep(500);
         }
+        await sleep(20_000);
+        expect(await logOf(scene)).toEqual([1, 3]);
+        seen.isMended = true;
+        expect(await shop.settle("resend")).toEqual([["t", "take", [-4], "negative"]]);
+        await sleep(500);
+        expect(await logOf(scene)).toEqual([1, 3, -4, 5, 6]);
         expect(await shop.settle("discard")).toEqual([]);
-      })(),
+      }),
+    );
+
+    test(
+      "are repeated ever less often, and their sender sleeps in between",
+      play(async (scene) => {
+        const { shop, server, serveTills, sleep, stored } = scene;
+        await serveTills();
+        await shop.pay(to, [-1, 2]);
+        await sleep(140_000);
+        const loads = vi.spyOn(ObjectStore.prototype, "load");
+        onTestFinished(() => loads.mockRestore());
+        seen.isMended = true;
+        server.kill();
+        server.restore();
+        await sleep(100_000);
+        expect(loads).not.toHaveBeenCalled();
+        // The receiver keeps nothing for the held channel.
+        if (to === "tills") expect([seen.refusals, (await stored("tills", "t"))[0]]).toEqual([8, "i"]);
+        await sleep(30_000);
+        expect(await logOf(scene)).toEqual([-1, 2]);
+        expect((await stored("shops", "s"))[0]).toBe("");
+      }),
+    );
+  });
+
+  test(
+    "that are held up leave room for those to other receivers",
+    play(async ({ db, shop, serveTills, sleep }) => {
+      await serveTills();
+      await shop.pay("tills", Array<number>(10_000).fill(-1));
+      await sleep(500);
+      await expect(shop.pay("tills", [1])).rejects.toThrow(
+        'to "t" wait behind one that was refused: negative',
+      );
+      await shop.pay("copies", [2]);
+      await sleep(300);
+      expect(await (await db.copies.open("t")).call.read()).toEqual([2]);
+    }),
+  );
+
+  test(
+    "that a receiver of 1.4.0 has let others overtake are set aside, and none runs twice",
+    play(async ({ db, shop, serveTills, sleep }) => {
+      const verdictOn = Reflect.get(ChannelInbox.prototype, "verdictOn");
+      const old = vi.spyOn(ChannelInbox.prototype, "verdictOn");
+      onTestFinished(() => old.mockRestore());
+      old.mockImplementation(function (this: ChannelInbox, delivery, floor) {
+        const verdict = verdictOn.call(this, { ...delivery, mayPass: true }, floor);
+        return verdict?.kind === "refused" ? { kind: "refused", error: verdict.error } : verdict;
+      });
+      await serveTills();
+      await shop.pay("tills", [-1, 2, -3]);
+      await sleep(500);
+      await shop.pay("tills", [4]);
+      await sleep(5000);
+      expect(await db.tills.get("t").call.read()).toEqual([2]);
+      seen.isMended = true;
+      await sleep(60_000);
+      expect(await db.tills.get("t").call.read()).toEqual([2, -3, 4]);
+      expect(await shop.settle("resend")).toEqual([["t", "take", [-1], "negative"]]);
+      await sleep(500);
+      expect(await db.tills.get("t").call.read()).toEqual([2, -3, 4, -1]);
+    }),
   );
 
   test(

@@ -88,8 +88,9 @@ export class Schedule {
     const { sent, timers, work, wake } = this;
     const age = now - Math.max(sent.lastSentAt, work.lastStartedAt);
     const pause = Math.min(MAX_WAKE_MS, Math.max(MIN_WAKE_MS, Math.ceil(age / 4)));
-    const isBusy = sent.channels.size + work.all.size > 0 || this.hasUpkeep;
-    const at = Math.min(timers.nextNamed?.at ?? Infinity, isBusy ? now + pause : Infinity);
+    const { dueAt } = sent;
+    const isBusy = dueAt <= now || work.all.size > 0 || this.hasUpkeep;
+    const at = Math.min(timers.nextNamed?.at ?? Infinity, isBusy ? now + pause : dueAt);
     if (at === Infinity) this.wake = null;
     else if (wake === null || (wake.at <= now ? at > now : at < wake.at)) this.wake = { at, id: newId() };
   }

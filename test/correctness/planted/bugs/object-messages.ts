@@ -6,8 +6,8 @@ export const OBJECT_MESSAGE_BUGS: readonly PlantedBug[] = [
     name: "message-runs-again",
     breaks: "A message whose receipt its sender has not stored runs twice.",
     file: "messaging/inbox.ts",
-    find: `return error === undefined ? { kind: "done" } : { kind: "refused", error };`,
-    replace: `return error === undefined ? null : { kind: "refused", error };`,
+    find: `return error === undefined ? { kind: "done" } : { kind: "refused", error, isLast };`,
+    replace: `return error === undefined ? null : { kind: "refused", error, isLast };`,
     scenarios: ["object-messages"],
   },
   {
@@ -38,8 +38,8 @@ export const OBJECT_MESSAGE_BUGS: readonly PlantedBug[] = [
     name: "work-has-no-wake",
     breaks: "Background work whose owner has died waits until somebody calls its object.",
     file: "schedule/schedule.ts",
-    find: `sent.channels.size + work.all.size > 0`,
-    replace: `sent.channels.size > 0`,
+    find: `dueAt <= now || work.all.size > 0`,
+    replace: `dueAt <= now`,
     scenarios: ["abandoned-work", "background-work"],
   },
   {

@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { textOf } from "../../../../api/objects/messages.ts";
 import {
+  CHANNEL_PREFIX,
   MESSAGE_PREFIX,
   REFUSAL_PREFIX,
   servedKey,
@@ -44,6 +45,7 @@ const storedTimer = timer.extend({
 const storedMessage = message.extend({ ...storedCall, id: z.int() });
 const storedWork = work.extend(storedCall);
 const storedRefusal = z.object({ message: z.string() });
+const heldChannel = z.object({ hold: z.object({ id: z.int(), error: storedRefusal }) });
 
 export const schedule = z.strictObject({
   timers: z
@@ -93,12 +95,14 @@ export async function workOf(keys: Keys, name: string): Promise<Pick<Schedule, "
 }
 
 export async function scheduleOf(keys: Keys, name: string): Promise<Schedule> {
-  const [timers, messages, refusals, background] = await Promise.all([
+  const [timers, messages, refusals, held, background] = await Promise.all([
     records(keys, name, TIMER_PREFIX, storedTimer),
     records(keys, name, MESSAGE_PREFIX, storedMessage),
     records(keys, name, REFUSAL_PREFIX, storedRefusal),
+    records(keys, name, CHANNEL_PREFIX, heldChannel),
     workOf(keys, name),
   ]);
+  for (const { hold } of held.values()) refusals.set(String(hold.id), hold.error);
   return {
     timers: [...timers.values()]
       .sort((a, b) => a.at - b.at)
