@@ -25,7 +25,11 @@ const VISITOR_COLUMNS: readonly Column<Output<typeof VISITORS>["visitors"][numbe
 const WORK_COLUMNS: readonly Column<Output<typeof ACTIVITY>["work"][number]>[] = [
   { header: "Call", cell: ({ call }) => <Line value={call} /> },
   { header: "Started", cell: ({ startedAt }) => formatTime(startedAt) },
-  { header: "Attempts", end: true, cell: ({ attempts }) => attempts },
+  {
+    header: "Attempts",
+    end: true,
+    cell: ({ attempts, error }) => (error === undefined ? attempts : `${attempts} (failed)`),
+  },
 ];
 
 const TIMER_COLUMNS: readonly Column<Output<typeof ACTIVITY>["timers"][number]>[] = [

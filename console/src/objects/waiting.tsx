@@ -13,7 +13,7 @@ type Row = Output<typeof WAITING>["objects"][number]["work"][number] & { readonl
 const DISCARD = {
   title: "Discard this work?",
   body:
-    "A timer is cancelled, also one that repeats. " +
+    "Background work or a timer is cancelled, also a timer that repeats. " +
     "A message is not delivered, and a trigger skips its row. This cannot be undone.",
   action: "Discard",
 };

@@ -53,6 +53,21 @@ export interface WaitingSummary {
   };
 }
 
+/** Stored with background work that has failed, and has no ending. */
+export interface WorkFailure {
+  readonly attempt: number;
+  readonly error: string;
+}
+
+/** Undefined unless its last attempt has failed. Servers up to 1.4.0 begin failed work again, and leave `failure` as it is. */
+export const errorOfWork = ({
+  attempts,
+  failure,
+}: {
+  readonly attempts?: number | undefined;
+  readonly failure?: WorkFailure | undefined;
+}): string | undefined => (failure?.attempt === attempts ? failure?.error : undefined);
+
 export const timerText = ({ name, method }: { readonly name: string; readonly method: string }): string =>
   name === method || name.startsWith("\0")
     ? `The timer ${method}()`

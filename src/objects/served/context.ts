@@ -67,7 +67,7 @@ export interface ServedContext<Db = Untyped> extends CallContext {
    * `signal` aborts, and it returns from its next `yield`.
    */
   readonly cancel: (idOrMethod: string) => boolean;
-  /** The object's background work, the oldest first. */
+  /** The object's background work, the oldest first. That which has failed has an `error`. */
   readonly background: readonly BackgroundWork[];
   /** In background work: 1, and more each time that it begins again. Elsewhere 0. */
   readonly attempt: number;

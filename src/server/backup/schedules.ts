@@ -12,6 +12,7 @@ import {
   TIMER_PREFIX,
   WORK_PREFIX,
 } from "../../api/objects/served.ts";
+import { errorOfWork } from "../../api/objects/waiting.ts";
 import type { Piece } from "../../data/engine/keys/backup-pieces.ts";
 import type { Alarms } from "./endpoint.ts";
 
@@ -27,7 +28,12 @@ const progressSchema = z.object({
     })
     .optional(),
 });
-const taskSchema = z.object({ method: z.string(), at: z.number().default(0) });
+const taskSchema = z.object({
+  method: z.string(),
+  at: z.number().default(0),
+  attempts: z.number().optional(),
+  failure: z.object({ attempt: z.number(), error: z.string() }).optional(),
+});
 
 /** Any program may have a key that is named like an object's, so a value may be anything. */
 function parsed<T>(schema: z.ZodType<T>, value: Uint8Array): T | undefined {
@@ -95,8 +101,9 @@ export class Forecast {
       const kind = KINDS[id.charAt(0)];
       const task = kind && parsed(taskSchema, value);
       if (task !== undefined && kind === "message") this.#messages.set(id.slice(1), task.method);
-      else if (task !== undefined) this.#count(keyspace, kind!, task.method, task.at);
-      // A refused message is not sent again.
+      else if (task !== undefined && errorOfWork(task) === undefined)
+        this.#count(keyspace, kind!, task.method, task.at);
+      // A refused message that has left its channel is not sent again.
       else if (id.startsWith(REFUSAL_PREFIX)) this.#messages.delete(id.slice(1));
       else if (id === PROGRESS_FIELD) {
         const { alarm, tables } = parsed(progressSchema, value) ?? {};

@@ -252,7 +252,12 @@ function scheduleParts(object: Partial<Schedule>, style: Style): string[] {
     ...part(
       ["BACKGROUND WORK", "STARTED", "ATTEMPTS", "CALL"],
       workCount,
-      work.map(({ id, startedAt, attempts, call }) => [id, moment(startedAt), figure(attempts), call]),
+      work.map(({ id, startedAt, attempts, error, call }) => [
+        id,
+        moment(startedAt),
+        figure(attempts) + (error === undefined ? "" : " (failed)"),
+        call,
+      ]),
     ),
     ...part(
       ["TIMER", "DUE", "REPEATS", "FAILURES", "CALL"],

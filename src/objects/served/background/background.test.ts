@@ -67,7 +67,7 @@ class Chat {
   }
   read() {
     const { draft, count, lines } = this;
-    const work = servedContext().background.map(({ method }) => method);
+    const work = servedContext().background.map(({ method, error }) => error ?? method);
     return { draft, count, lines: lines.map(({ text }) => text), work };
   }
   all(): unknown[] {
@@ -306,7 +306,7 @@ test.each([0, 1000])("the last changes of work commit with its end (a method awa
       fields.some(([, value]) => value && textOf(value).includes('"text"')),
     );
     const hasEnd = written.findIndex((fields) =>
-      fields.some(([field, value]) => field[0] === "b" && value === null),
+      fields.some(([field, value]) => field[0] === "b" && textOf(value!).includes("failure")),
     );
     expect([hasLine > 0, hasEnd]).toEqual([true, hasLine]);
   }),
@@ -388,15 +388,33 @@ test("work that is cancelled while it waits at a yield returns from there", () =
     expect([await call.read(), errors]).toEqual([idle(["a"], 1), []]);
   }));
 
-test("work that throws ends, keeps its changes, and is reported", () =>
+test("work that throws keeps its changes, is reported, and stays as failed until it is cancelled or erased", () =>
   play(async ({ call, serve, errors }) => {
-    await serve();
-    await call.start("_answer", "a?b", 100);
+    const server = await serve();
+    const id = await call.start("_answer", "a?b", 100);
     await sleep(5000);
-    expect([await call.read(), errors]).toEqual([
-      idle(["a"]),
-      ['_answer() of "chat" in chats: the model failed'],
-    ]);
+    server.kill();
+    await serve();
+    const failed = { ...idle(["a"]), work: ["the model failed"] };
+    expect([await call.read(), errors]).toEqual([failed, ['_answer() of "chat" in chats: the model failed']]);
+    await call.start("_answer", "?", 100);
+    await sleep(60_000);
+    expect(await call.cancel(id)).toBe(true);
+    expect(await call.read()).toEqual({ ...failed, lines: ["a", ""] });
+    await call.erase();
+    expect([await call.read(), events.length]).toEqual([idle([]), 4]);
+  }));
+
+test("failed work has a limit of its own, which stops only its generator", () =>
+  play(async ({ call, serve }) => {
+    await serve();
+    for (let round = 0; round < 10; round++) {
+      await Promise.all(Array.from({ length: 100 }, () => call.start("_answer", "?", 1)));
+      await sleep(1000);
+    }
+    await expect(call.start("_answer", "a", 1)).rejects.toThrow("_answer() has failed: the model failed");
+    await call.start("_keepOriginal");
+    await call.restart("a");
   }));
 
 test.each([true, false])(
@@ -414,14 +432,15 @@ test.each([true, false])(
     }),
 );
 
-test("work that yields nothing is cancelled after streamTimeout, and ended after methodTimeout", () =>
+test("work that yields nothing fails after streamTimeout, and is ended after methodTimeout", () =>
   play(async ({ call, serve, errors }) => {
     await serve({ streamTimeout: 1000, methodTimeout: 1000 });
     await call.start("_answer", "a", 5000, false);
     await sleep(1500);
     await call.start("_answer", "b", 10);
     await sleep(5000);
-    expect([await call.read(), errors]).toEqual([idle(["b"]), [expect.stringContaining("streamTimeout")]]);
+    const why = [expect.stringContaining("streamTimeout")];
+    expect([await call.read(), errors]).toEqual([{ ...idle(["b"]), work: why }, why]);
   }));
 
 test("an erasure ends work, whose finally block changes nothing; work can erase its own object", () =>

@@ -13,8 +13,8 @@ import type { Run } from "../owner/run.ts";
 import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WorkAttempt, CAUSE_PREFIX, causeOf, type AttemptEnd } from "./attempt.ts";
-import { endWork, type Outcome } from "../schedule/endings.ts";
 import { MAX_WORK } from "../schedule/work-draft.ts";
+import { endWork, failWork, type Outcome } from "../schedule/endings.ts";
 import type { Work } from "../schedule/work-table.ts";
 
 /** From one try at this owner to the next, from the third on. */
@@ -273,8 +273,11 @@ export class BackgroundRunner {
   }
 
   #remove({ id }: Work, outcome: Outcome): void {
-    if (!this.#loaded.schedule!.work.all.has(id)) return;
-    endWork(this.#object.host, this.#loaded.schedule!, id, outcome);
+    const schedule = this.#loaded.schedule!;
+    if (!schedule.work.all.has(id)) return;
+    (outcome.outcome === "returned" ? endWork : failWork)(this.#object.host, schedule, id, outcome);
+    const failed = schedule.work.failed.get(id);
+    if (failed !== undefined) this.#activation.scheduleRunner.waiting.noteFailed(failed);
     this.#commit(UNCHANGED);
   }
 

@@ -102,8 +102,8 @@ async function sceneOf(sim: Simulation<typeof keyspaces>) {
     until,
     shop: sim.db.shops.get("s").call,
     till: sim.db.tills.get("t").call,
-    async serve(name: "shops" | "tills", declared = at("a")) {
-      const options = { idle: 1000, ttl: 2000, methodTimeout: 30_000, onError: nothing };
+    async serve(name: "shops" | "tills", declared = at("a"), streamTimeout = 60_000) {
+      const options = { idle: 1000, ttl: 2000, methodTimeout: 30_000, streamTimeout, onError: nothing };
       const server = sim.spawn(`server ${++servers}`, (db) => db[name].serve(options), {
         keyspaces: declared,
       });
@@ -178,6 +178,53 @@ test("a failing timer keeps its id and age, and a discard ends only what it name
     expect(await shop.retry()).toBe(2);
     await sim.sleep(1000);
     expect([await shop.read(), (await sim.db.copies.open("t")).state.log]).toEqual([[-1], [-3]]);
+    await listed();
+  }));
+
+test("failed work is listed until it is retried or discarded", () =>
+  play(async ({ serve, shop, listed, indexed, sim }) => {
+    await serve("shops");
+    await Promise.all([shop.begin(-1), shop.begin(-2)]);
+    const [first] = await listed("work refused", "work refused");
+    expect(first).toMatchObject({ what: "The background work _work()", reason: "a bug" });
+    expect(await shop.retry(first!.id)).toBe(1);
+    await listed("work refused");
+    const [, second] = await listed("work refused", "work refused");
+    bug = nothing;
+    await sim.sleep(60_000);
+    expect([await shop.read(), await indexed(), await shop.discard(second!.id)]).toEqual([[], 1, 1]);
+    expect(await Promise.all([shop.retry(), shop.retry()])).toEqual([1, 0]);
+    await sim.sleep(4000);
+    expect([(await shop.read()).length, await indexed()]).toEqual([1, 0]);
+  }));
+
+test("work that is retried while its timed-out attempt still runs is not ended by that attempt", () =>
+  play(async ({ serve, shop, listed, sim }) => {
+    const stalling = await serve("shops", at("a"), 1000);
+    await shop.begin(1);
+    await listed("work refused");
+    expect(await shop.retry()).toBe(1);
+    await sim.sleep(10_000);
+    await listed("work refused");
+    await stalling.value!.drain();
+    await serve("shops");
+    await shop.retry();
+    await sim.sleep(4000);
+    expect(await shop.read()).toEqual([1]);
+  }));
+
+test("a refused message is listed with those behind it, which arrive once it is discarded", () =>
+  play(async ({ serve, shop, till, listed, sim }) => {
+    await Promise.all([serve("shops"), serve("tills")]);
+    await shop.pay([-1, 2]);
+    const [{ id }] = (await listed("message failing")) as [Waiting];
+    await sim.sleep(20_000);
+    await shop.pay([3]);
+    const what = "The message take() to tills:t (with 2 later ones)";
+    expect(await listed("message failing")).toMatchObject([{ id, what, reason: "a bug" }]);
+    expect([await till.read(), await shop.discard(id)]).toEqual([[], 1]);
+    await sim.sleep(500);
+    expect(await till.read()).toEqual([2, 3]);
     await listed();
   }));
 

@@ -58,8 +58,10 @@ function retry(activation: OwnedActivation, { timers, work, sent, waiting }: Sch
     waiting.set({ ...note, position: id });
     crashes.endPause(timer);
   } else if (kind === "work") {
-    const stored = work.all.get(key)!;
-    work.set({ ...stored, signature: stored.signature && signatureOf(stored.method) });
+    const stored = work.get(key)!;
+    // An attempt that has timed out may still be running.
+    if (work.failed.has(key)) activation.background?.abandon(key);
+    work.set({ ...stored, failure: undefined, signature: stored.signature && signatureOf(stored.method) });
     activation.background?.retry(key);
     crashes.endPause(stored);
   } else if (kind === "trigger") {

@@ -38,7 +38,11 @@ export interface OwnedActivation {
   readonly isClosed: boolean;
   readonly tables: ObjectTables | null;
   readonly scheduleRunner: ScheduleRunner;
-  readonly background: { onTriggerFailed(cause: string): void; retry(id: string): void } | null;
+  readonly background: {
+    onTriggerFailed(cause: string): void;
+    retry(id: string): void;
+    abandon(id: string): void;
+  } | null;
   confirm(): Promise<boolean>;
 }
 

@@ -8,6 +8,7 @@ import type { Backend } from "../base/backend.ts";
 import type { Channel, Message, Refused } from "../messaging/sent.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import type { Note } from "../schedule/waiting-list.ts";
+import type { Work } from "../schedule/work-table.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { canPass, nextBacklog } from "../tables/triggers/backlog.ts";
 import { type Timer, timerOfRefused } from "../timers/table.ts";
@@ -40,7 +41,7 @@ export class WaitingWork {
   noteTimer(timer: Timer, why: Why): void {
     const { name, id, method, refused, isWork, at, schedule } = timer;
     const message = refused === undefined ? undefined : this.#schedule.sent.refused.get(refused)?.message;
-    if (isWork) this.#note("work", id, { what: `The background work ${method}()`, method }, why);
+    if (isWork) this.#noteWork(id, method, why);
     else if (timer.ending) {
       const generator = timer.ending.ended.method;
       const isIndependent = this.#host.definition.independent.includes(generator);
@@ -62,6 +63,10 @@ export class WaitingWork {
         { what: timerText(timer), method, repeats: schedule && scheduleText(schedule) },
         why,
       );
+  }
+
+  noteFailed({ id, method, failure }: Work): void {
+    this.#noteWork(id, method, { cause: "refused", reason: failure!.error });
   }
 
   noteRefused({ message, error }: Refused): void {
@@ -99,7 +104,7 @@ export class WaitingWork {
 
   /** Notes what no event tells: silent receivers, missing triggers, and what was stored without a note. */
   survey(declared: ReadonlyMap<string, TableDeclaration> = new Map()): void {
-    const { sent, timers, waiting } = this.#schedule;
+    const { sent, timers, waiting, work } = this.#schedule;
     for (const channel of sent.channels.values()) {
       const [first] = channel.waiting;
       if (first === undefined) continue;
@@ -110,6 +115,7 @@ export class WaitingWork {
     }
     for (const [id, refused] of sent.refused)
       if (!waiting.get("message", String(id)) && !timers.get(timerOfRefused(id))) this.noteRefused(refused);
+    for (const failed of work.failed.values()) if (!waiting.get("work", failed.id)) this.noteFailed(failed);
     for (const timer of timers.all())
       if (timer.failures > 0 && waiting.get("timer", timer.name) === undefined)
         this.noteTimer(timer, {
@@ -126,6 +132,10 @@ export class WaitingWork {
     const { waiting } = this.#schedule;
     for (const note of waiting.all())
       if (this.#positionOf(note.kind, note.key) !== note.position) waiting.remove(note);
+  }
+
+  #noteWork(id: string, method: string, why: Why): void {
+    this.#note("work", id, { what: `The background work ${method}()`, method }, why);
   }
 
   #note(
@@ -145,7 +155,7 @@ export class WaitingWork {
   #positionOf(kind: Note["kind"], key: string): string | undefined {
     const { timers, sent, work } = this.#schedule;
     if (kind === "timer") return timers.get(key)?.id;
-    if (kind === "work") return work.all.get(key)?.attempts.toString();
+    if (kind === "work") return work.failed.has(key) ? "failed" : work.all.get(key)?.attempts.toString();
     if (kind === "message") {
       const message = sent.all.get(Number(key));
       return message && `${message.sentAt} ${sent.refused.has(message.id) ? "refused" : "waits"}`;

@@ -6,11 +6,9 @@ import type { Backend } from "../base/backend.ts";
 import { type EndedWork, NEVER, type Timer } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
 import type { Schedule } from "./schedule.ts";
-import type { Work } from "./work-table.ts";
+import { MAX_ERROR_LENGTH, type Work } from "./work-table.ts";
 
 export type Outcome = Pick<EndedWork, "outcome" | "error">;
-
-const MAX_ERROR_LENGTH = 1_000;
 
 export function startWork(host: Backend, schedule: Schedule, work: Work): void {
   schedule.work.set(work);
@@ -19,10 +17,18 @@ export function startWork(host: Backend, schedule: Schedule, work: Work): void {
 
 /** Does nothing if the work has ended before, so the first outcome counts. */
 export function endWork(host: Backend, schedule: Schedule, id: string, outcome: Outcome): void {
-  const work = schedule.work.all.get(id);
+  const work = schedule.work.get(id);
   if (work === undefined) return;
   schedule.work.remove(id);
   setEnding(host, schedule, work, host.time(), outcome);
+}
+
+/** Keeps the work as failed, unless an ending is there to deal with it (BG12). */
+export function failWork(host: Backend, schedule: Schedule, id: string, outcome: Outcome): void {
+  const { method } = schedule.work.all.get(id)!;
+  if (host.definition.endings.has(method) || schedule.timers.get(`\0${id}`) !== undefined)
+    endWork(host, schedule, id, outcome);
+  else schedule.work.fail(id, outcome.error ?? "It has yielded nothing within streamTimeout.");
 }
 
 /** The class runs the generator without any ending, as after a rollback. So it finishes the work in its own way. */

@@ -17,14 +17,18 @@ import { ChannelInbox } from "../messaging/inbox.ts";
 import { ObjectStore } from "../owner/store.ts";
 import { DueIndex } from "./due-index.ts";
 
-const seen = { errors: [] as string[], times: [] as number[], refusals: 0, isMended: false };
+const seen = { errors: [] as string[], times: [] as number[], refusals: 0 };
 
 class Till {
   log: unknown[] = [];
+  isMended = false;
 
+  mend(): void {
+    this.isMended = true;
+  }
   take(value: number): void {
     this.log.push(value);
-    if (value >= 0 || seen.isMended) return;
+    if (value >= 0 || this.isMended) return;
     seen.refusals++;
     throw new Error("negative");
   }
@@ -119,7 +123,7 @@ interface Scene extends Simulation<Keyspaces> {
 
 const play = (story: (scene: Scene) => Promise<void>) => () =>
   simulate({ keyspaces, nodes: 1, seed: 1, faults: [], timeLimit: 3_600_000 }, async (sim) => {
-    Object.assign(seen, { errors: [], times: [], refusals: 0, isMended: false });
+    Object.assign(seen, { errors: [], times: [], refusals: 0 });
     const options = {
       idle: 200,
       ttl: 1000,
@@ -186,8 +190,9 @@ describe("messages", () => {
   );
 
   describe.each(["tills", "copies"] as const)("that a receiver in %s refuses", (to) => {
-    const logOf = async ({ db }: Scene): Promise<unknown[]> =>
-      (to === "tills" ? db.tills.get("t") : await db.copies.open("t")).call.read();
+    const tillOf = async ({ db }: Scene) =>
+      (to === "tills" ? db.tills.get("t") : await db.copies.open("t")).call;
+    const logOf = async (scene: Scene): Promise<unknown[]> => (await tillOf(scene)).read();
 
     test(
       "run onRefused, and let the later ones pass",
@@ -220,7 +225,7 @@ describe("messages", () => {
         }
         await sleep(20_000);
         expect(await logOf(scene)).toEqual([1, 3]);
-        seen.isMended = true;
+        await (await tillOf(scene)).mend();
         expect(await shop.settle("resend")).toEqual([["t", "take", [-4], "negative"]]);
         await sleep(500);
         expect(await logOf(scene)).toEqual([1, 3, -4, 5, 6]);
@@ -234,18 +239,19 @@ describe("messages", () => {
         const { shop, server, serveTills, sleep, stored } = scene;
         await serveTills();
         await shop.pay(to, [-1, 2]);
-        await sleep(140_000);
+        await sleep(170_000);
+        await (await tillOf(scene)).mend();
         const loads = vi.spyOn(ObjectStore.prototype, "load");
         onTestFinished(() => loads.mockRestore());
-        seen.isMended = true;
         server.kill();
         server.restore();
-        await sleep(100_000);
-        expect(loads).not.toHaveBeenCalled();
+        await sleep(70_000);
+        expect(loads.mock.calls.length).toBe(0);
         // The receiver keeps nothing for the held channel.
         if (to === "tills") expect([seen.refusals, (await stored("tills", "t"))[0]]).toEqual([8, "i"]);
         await sleep(30_000);
         expect(await logOf(scene)).toEqual([-1, 2]);
+        await sleep(60_000);
         expect((await stored("shops", "s"))[0]).toBe("");
       }),
     );
@@ -282,7 +288,7 @@ describe("messages", () => {
       await shop.pay("tills", [4]);
       await sleep(5000);
       expect(await db.tills.get("t").call.read()).toEqual([2]);
-      seen.isMended = true;
+      await db.tills.get("t").call.mend();
       await sleep(60_000);
       expect(await db.tills.get("t").call.read()).toEqual([2, -3, 4]);
       expect(await shop.settle("resend")).toEqual([["t", "take", [-1], "negative"]]);

@@ -65,7 +65,7 @@ export class Schedule {
     return (
       !this.isKept &&
       (this.wake ?? this.timers.next) === null &&
-      this.#times.size + this.waiting.size === 0 &&
+      this.#times.size + this.waiting.size + this.work.failed.size === 0 &&
       this.#records.isEmpty
     );
   }

@@ -1,4 +1,5 @@
 /** The background work as one run sees it: what is stored, and its own changes, which count once it returns. */
+import { errorOfWork } from "../../../api/objects/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { encodeArguments, encodeValue } from "../../classes/encoding.ts";
 import type { Identity } from "../../state/calls/call-context.ts";
@@ -7,16 +8,20 @@ import { type Drafting } from "../timers/draft.ts";
 import type { Schedule } from "./schedule.ts";
 import type { Work } from "./work-table.ts";
 
-/** Work that was started, and has neither ended nor been cancelled. */
+/** Work that was started, and is running or has failed. */
 export interface BackgroundWork {
   /** What `start` returned. */
   readonly id: string;
   readonly method: string;
   /** Milliseconds since 1970. */
   readonly startedAt: number;
+  /** Present if it has failed, and has no ending. It then stays until it is retried, discarded or cancelled. */
+  readonly error?: string;
 }
 
 export const MAX_WORK = 100;
+const MAX_FAILED = 1_000;
+const MAX_FAILED_LENGTH = 8 * 2 ** 20;
 /** Endings pile up only while they fail. */
 const MAX_PENDING_ENDINGS = 200;
 
@@ -58,7 +63,8 @@ export class WorkDraft {
       );
     const args = encodeArguments(given, definition.maxArgumentBytes, definition.classes);
     definition.checkArguments(method, args);
-    if (this.list().length >= MAX_WORK)
+    this.#checkFailed(method);
+    if (this.list().filter(({ error }) => error === undefined).length >= MAX_WORK)
       throw refusal(
         new KvorumError("overloaded", `An object runs at most ${MAX_WORK} generators in the background.`),
       );
@@ -88,8 +94,31 @@ export class WorkDraft {
   }
 
   list(): BackgroundWork[] {
-    return [...(this.#stored?.work.all.values() ?? []), ...this.started]
-      .flatMap(({ id, method, startedAt }) => (this.cancelled.has(id) ? [] : { id, method, startedAt }))
+    const table = this.#stored?.work;
+    return [...(table?.all.values() ?? []), ...(table?.failed.values() ?? []), ...this.started]
+      .filter(({ id }) => !this.cancelled.has(id))
+      .map(infoOf)
       .sort((a, b) => a.startedAt - b.startedAt);
   }
+
+  /** Failed work has limits of its own, which stop only its generators. */
+  #checkFailed(method: string): void {
+    const failed = [...(this.#stored?.work.failed.values() ?? [])].filter(
+      ({ id }) => !this.cancelled.has(id),
+    );
+    const length = failed.reduce((sum, { args }) => sum + args.length, 0);
+    if (failed.length < MAX_FAILED && length < MAX_FAILED_LENGTH) return;
+    const last = failed.findLast((work) => work.method === method);
+    if (last === undefined) return;
+    const problem = `An object keeps at most ${MAX_FAILED} failed runs of background work, with 8 MiB of arguments.`;
+    const hint = "Retry or discard what `kvorum object waiting` lists, and catch the errors that are final.";
+    throw refusal(
+      new KvorumError("overloaded", `${problem} ${method}() has failed: ${last.failure!.error}`, hint),
+    );
+  }
+}
+
+function infoOf(work: Work): BackgroundWork {
+  const [{ id, method, startedAt }, error] = [work, errorOfWork(work)];
+  return error === undefined ? { id, method, startedAt } : { id, method, startedAt, error };
 }

@@ -1,4 +1,5 @@
-/** The background work that one object has stored: what was started, and has neither ended nor been cancelled. */
+/** The background work that one object has stored: what has yet to end, and what has failed (../background/SPEC.md). */
+import { errorOfWork, type WorkFailure } from "../../../api/objects/waiting.ts";
 import { type Records, recordsIn } from "../base/records.ts";
 import type { StoredFields } from "../base/fields.ts";
 
@@ -15,21 +16,35 @@ export interface Work {
   readonly startedAt: number;
   /** How often it has begun to run. */
   readonly attempts: number;
+  readonly failure?: WorkFailure | undefined;
 }
+
+export const MAX_ERROR_LENGTH = 1_000;
 
 export class WorkTable {
   /** Whether work has come or gone since its runner last looked. */
   hasChanged = false;
   readonly #records: Records;
-  readonly #all: Map<string, Work>;
+  readonly #all = new Map<string, Work>();
+  readonly #failed = new Map<string, Work>();
 
   constructor(records: Records, stored: StoredFields) {
     this.#records = records;
-    this.#all = recordsIn<Work>(stored, "work");
+    for (const work of recordsIn<Work>(stored, "work").values()) this.#insert(work);
   }
 
+  /** All that is to run. */
   get all(): ReadonlyMap<string, Work> {
     return this.#all;
+  }
+
+  /** It waits for a retry, a discard or a cancellation. */
+  get failed(): ReadonlyMap<string, Work> {
+    return this.#failed;
+  }
+
+  get(id: string): Work | undefined {
+    return this.#all.get(id) ?? this.#failed.get(id);
   }
 
   /** Minus infinity without any. */
@@ -40,18 +55,30 @@ export class WorkTable {
   }
 
   set(work: Work): void {
-    this.#all.set(work.id, work);
+    this.#insert(work);
     this.#records.put("work", work.id, work);
     this.hasChanged = true;
   }
 
+  fail(id: string, error: string): void {
+    const work = this.#all.get(id)!;
+    this.set({ ...work, failure: { attempt: work.attempts, error: error.slice(0, MAX_ERROR_LENGTH) } });
+  }
+
   remove(id: string): void {
-    if (!this.#all.delete(id)) return;
+    if (!this.#all.delete(id) && !this.#failed.delete(id)) return;
     this.#records.remove("work", id);
     this.hasChanged = true;
   }
 
   erase(): void {
-    for (const id of this.#all.keys()) this.remove(id);
+    for (const id of [...this.#all.keys(), ...this.#failed.keys()]) this.remove(id);
+  }
+
+  #insert(work: Work): void {
+    const [to, from] =
+      errorOfWork(work) === undefined ? [this.#all, this.#failed] : [this.#failed, this.#all];
+    from.delete(work.id);
+    to.set(work.id, work);
   }
 }

@@ -5,6 +5,7 @@
  */
 import type { Database } from "../../../client/connect.ts";
 import { KvorumError } from "../../../core/errors.ts";
+import { context } from "../../../objects/classes/context.ts";
 import { replicated, type ReplicatedOf } from "../../../objects/replicated/declare.ts";
 import { servedContext } from "../../../objects/served/context.ts";
 import { served, type ServedOf } from "../../../objects/served/declare.ts";
@@ -26,6 +27,7 @@ type Db = Database<Keyspaces>;
 
 const SERVERS = 3;
 const NAMES_LAST_MS = 1_500;
+const REFUSED_FOR_MS = 500;
 const LEDGER = "ledger";
 const RELAYED = "relayed";
 /** All has arrived within this time after the last fault and call. */
@@ -37,6 +39,12 @@ class Ledger extends Journal {
 
   note(...line: Line): void {
     this.lines.push(line);
+  }
+
+  /** An early message is refused, and has to hold up the later ones. */
+  noteFrom(time: number, ...line: Line): void {
+    if (context().now < time) throw new Error(ON_PURPOSE);
+    this.note(...line);
   }
 
   refuse(...line: Line): void {
@@ -53,9 +61,10 @@ class Sender extends Ledger {
   scheduled: number[] = [];
 
   override append(id: number): number {
-    const { db, name, send, timers } = servedContext<Db>();
-    this.report("message", name, id);
-    send(db.copies, LEDGER).note("message to a replicated object", name, id);
+    const { db, name, now, send, timers } = servedContext<Db>();
+    const from = id % 4 === 0 ? now + REFUSED_FOR_MS : 0;
+    send(db.sim, LEDGER).noteFrom(from, "message", name, id);
+    send(db.copies, LEDGER).noteFrom(from, "message to a replicated object", name, id);
     send(db.sim, `envoy of ${name}`).reportAndErase("message of an erased sender", name, id);
     send(id % 2 === 0 ? db.sim : db.copies, LEDGER, { onRefused: "report" }).refuse("refund", name, id);
     timers.set(`${id}`, { after: below(2 * NAMES_LAST_MS), method: "report", args: ["timer", name, id] });

@@ -10,6 +10,7 @@ import {
   WORK_PREFIX,
 } from "../../../../api/objects/served.ts";
 import { fieldRange } from "../../../../api/objects/tables.ts";
+import { errorOfWork } from "../../../../api/objects/waiting.ts";
 import { callText } from "./contents.ts";
 import { parsed } from "./owner.ts";
 import type { Keys } from "./summaries.ts";
@@ -43,7 +44,10 @@ const storedTimer = timer.extend({
   ending: z.never().optional(),
 });
 const storedMessage = message.extend({ ...storedCall, id: z.int() });
-const storedWork = work.extend(storedCall);
+const storedWork = work.extend({
+  ...storedCall,
+  failure: z.object({ attempt: z.int(), error: z.string() }).optional(),
+});
 const storedRefusal = z.object({ message: z.string() });
 const heldChannel = z.object({ hold: z.object({ id: z.int(), error: storedRefusal }) });
 
@@ -57,8 +61,8 @@ export const schedule = z.strictObject({
     .describe(`The oldest ${MAX_LISTED} that it has sent, and that are undelivered or refused.`),
   messageCount: z.int(),
   work: z
-    .array(work.extend({ call }))
-    .describe(`Background work that has not ended: the oldest ${MAX_LISTED}.`),
+    .array(work.extend({ call, error: z.string().optional().describe("Present if it has failed.") }))
+    .describe(`Background work that has not ended, or has failed: the oldest ${MAX_LISTED}.`),
   workCount: z.int(),
 });
 
@@ -89,7 +93,11 @@ export async function workOf(keys: Keys, name: string): Promise<Pick<Schedule, "
     work: [...all.values()]
       .sort((a, b) => a.startedAt - b.startedAt)
       .slice(0, MAX_LISTED)
-      .map(({ method, args, ...rest }) => ({ ...rest, call: callText(method, args) })),
+      .map(({ method, args, failure, ...rest }) => ({
+        ...rest,
+        call: callText(method, args),
+        error: errorOfWork({ attempts: rest.attempts, failure }),
+      })),
     workCount: all.size,
   };
 }
