@@ -54,13 +54,6 @@ export interface ClassOptions<T> {
    * generator `_answer`, however that has ended. It gets the work's arguments, and `servedContext().ended`.
    */
   readonly endings?: Readonly<Record<string, string>>;
-  /** For a served class: a due, synchronous ending runs before the calls that wait. By default it takes its turn. */
-  readonly endingsFirst?: boolean;
-  /**
-   * For a served class: generators whose runs in the background do not depend on each other, such as the payments of
-   * different orders. By default, a run begins only after the cancelled runs and the due endings of its generator.
-   */
-  readonly independent?: readonly ((keyof T & string) | (string & {}))[];
   /** The classes whose instances may be in the state, in arguments and in results. Their keys are stored. */
   readonly classes?: Readonly<Record<string, ValueClass>>;
   /**
@@ -125,8 +118,6 @@ export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   readOnly: "reads queries",
   batchWrites: "batch groupCommit shareCommits",
   endings: "",
-  endingsFirst: "",
-  independent: "",
   classes: "types",
   getters: "",
   computed: "",
@@ -180,8 +171,6 @@ export class Definition<T extends object = object> {
   readonly methods: readonly string[];
   /** The names of the endings, by those of their generators. */
   readonly endings: ReadonlyMap<string, string>;
-  readonly endingsFirst: boolean;
-  readonly independent: readonly string[];
   readonly classes: ValueClasses;
   readonly declaresGetters: boolean;
   readonly transient: readonly string[];
@@ -237,10 +226,6 @@ export class Definition<T extends object = object> {
     this.transient = namesIn("transient", options.transient ?? []);
     this.#stored = namesIn("stored", options.stored ?? []);
     this.endings = this.#checkedEndings(options.endings ?? {});
-    this.endingsFirst = options.endingsFirst ?? false;
-    if (typeof this.endingsFirst !== "boolean") throw badRequest("endingsFirst is true or false.");
-    const generators = [...this.#functions.keys()].filter((name) => this.isStream(name));
-    this.independent = namesIn("independent", options.independent ?? [], generators);
     this.classes = valueClassesOf(options.classes);
     this.declaresGetters = options.getters === "declared";
     if (!this.declaresGetters && options.getters !== undefined)

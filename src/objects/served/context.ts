@@ -63,11 +63,11 @@ export interface ServedContext<Db = Untyped> extends CallContext {
    */
   readonly start: (method: string, ...args: readonly unknown[]) => string;
   /**
-   * Cancels the background work with this id, or all of this method, and returns whether there was any. Its
-   * `signal` aborts, and it returns from its next `yield`.
+   * Cancels the background work with this id, or all of this method. Its `signal` aborts, and it returns from its next
+   * `yield`. Returns true if there was any that was not cancelled before. Its ending then gets the outcome `cancelled`.
    */
   readonly cancel: (idOrMethod: string) => boolean;
-  /** The object's background work, the oldest first. That which has failed has an `error`. */
+  /** The object's work, the oldest first. It counts until its ending has committed. Failed work has an `error`. */
   readonly background: readonly BackgroundWork[];
   /** In background work: 1, and more each time that it begins again. Elsewhere 0. */
   readonly attempt: number;
@@ -86,7 +86,8 @@ export interface ServedContext<Db = Untyped> extends CallContext {
   readonly writes: <Client extends object>(db: Client) => Writes<Client>;
   /**
    * Deletes the object's state, timers and background work when the call commits. A later call finds a new object. Its
-   * messages still arrive. Later writes are erased too. A timer that is set later belongs to the new object.
+   * messages still arrive, also those of the endings of its work, which run at the end of this call.
+   * Later writes are erased too. A timer that is set later belongs to the new object.
    */
   readonly erase: () => void;
   /** The object's open WebSockets. */

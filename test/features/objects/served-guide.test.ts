@@ -225,11 +225,9 @@ test.each([
     class Assistant {
       messages: string[] = [];
       draft = "";
-      answering = false;
 
       ask(question: string): void {
-        if (this.answering) throw new PublicError("Wait for the answer, or stop it.");
-        this.answering = true;
+        if (servedContext().background.length > 0) throw new PublicError("Wait for the answer, or stop it.");
         this.messages.push(question);
         servedContext().start("_answer", question);
       }
@@ -247,8 +245,7 @@ test.each([
       }
 
       _onAnswered(): void {
-        const { db, name, send, ended, background } = servedContext();
-        this.answering = background.length > 0;
+        const { db, name, send, ended } = servedContext();
         if (ended?.outcome === "unknown") return; // older code has finished it, during a rollback
         if (ended?.outcome !== "threw") send(db.accounts, name).charge(this.draft.length);
         this.messages.push(this.draft);
@@ -289,7 +286,6 @@ test.each([
       expect(shown()).toEqual({
         messages: [question, question.repeat(charges[0]!)],
         draft: "",
-        answering: false,
       });
       expect([charges.length, charges[0]! < 20, requests]).toEqual([1, stops, attempts]);
       follower.close();

@@ -43,7 +43,6 @@ let areEndingsBroken = false;
 class Order {
   status: "new" | "paying" | "paid" | "declined" | "refunding" | "cancelled" = "new";
   payment: string | null = null;
-  working = false; // only the ending clears it
 
   pay(): void {
     if (this.status !== "new") return;
@@ -60,9 +59,10 @@ class Order {
   }
 
   _next(): void {
-    if (this.working || (this.status !== "paying" && this.status !== "refunding")) return;
-    this.working = true;
-    servedContext().start(this.status === "paying" ? "_charge" : "_refund");
+    const { background, start } = servedContext();
+    if (background.length > 0) return;
+    if (this.status === "paying") start("_charge");
+    if (this.status === "refunding") start("_refund");
   }
 
   async *_charge(): AsyncGenerator<void> {
@@ -82,7 +82,6 @@ class Order {
 
   _onEnded(): void {
     const { ended, timers } = servedContext();
-    this.working = false;
     if (ended?.outcome === "threw" || ended?.outcome === "timed-out") timers.set("_next", { after: 5000 });
     else this._next();
   }

@@ -34,6 +34,9 @@ class Job {
   stop(): boolean {
     return servedContext().cancel("_work");
   }
+  listed(): string[] {
+    return servedContext().background.map(({ method }) => method);
+  }
   setBroken(isBroken: boolean): void {
     this.isBroken = isBroken;
   }
@@ -125,7 +128,7 @@ test("cancelled work ends at once, also if it never began, and then changes noth
     expect([await logAfter(200), await logAfter(1500), errors]).toEqual([log, log, []]);
   }));
 
-test("an ending that throws is retried, also by the next owner, and later work waits for it", () =>
+test("an ending that throws is retried, also by the next owner, and the work that replaces it waits", () =>
   play(async ({ call, serve, logAfter }) => {
     const first = await serve();
     await call.setBroken(true);
@@ -144,74 +147,113 @@ test("onError hears of an ending that fails, and not of the work that it holds u
     await call.setBroken(true);
     await call.add("a", 10);
     await sleep(500);
-    await call.add("b", 10);
+    await call.start("b", 10);
     await sleep(10_000);
     expect(new Set(errors)).toEqual(new Set(['_onEnded() of "job" in jobs: broken']));
   }));
 
-test("independent runs wait for no ending that fails, and for no cancelled run", () =>
-  play(
-    async ({ call, serve, logAfter, errors }) => {
-      await serve();
-      await call.setBroken(true);
-      await call.add("a", 20_000);
-      await sleep(200);
-      await call.start("b", 10);
-      expect(await logAfter(200)).toBe("a begins, b begins, b writes");
-      await call.setBroken(false);
-      expect(await logAfter(2000)).toBe("a begins, b begins, b writes, a cancelled, b returned");
-      expect(new Set(errors)).toEqual(new Set(['_onEnded() of "job" in jobs: broken']));
-    },
-    { jobs: served(Job, { ...options, independent: ["_work"] }) },
-  ));
+test("a run waits only for the endings of what its starting call has cancelled", () =>
+  play(async ({ call, serve, logAfter }) => {
+    await serve();
+    await call.setBroken(true);
+    await call.add("a", 20_000);
+    await sleep(200);
+    await call.stop();
+    await call.add("b", 10);
+    expect(await logAfter(200)).toBe("a begins, b begins, b writes");
+    await call.start("c", 10);
+    expect(await logAfter(200)).toBe("a begins, b begins, b writes");
+    await call.setBroken(false);
+    expect(await logAfter(2000)).toBe(
+      "a begins, b begins, b writes, a cancelled, b cancelled, c begins, c writes, c returned",
+    );
+  }));
 
-test("only generators can be independent", () =>
-  expect(() => served(Job, { independent: ["read"] })).toThrow(/^independent lists "read"/));
+test("work counts as running until its ending has committed, also at the next owner", () =>
+  play(async ({ call, serve, logAfter }) => {
+    const first = await serve();
+    await call.setBroken(true);
+    await call.add("bad", 10);
+    await Promise.all([serve(), sleep(200)]);
+    first.kill();
+    const answers = [await call.listed(), await call.stop(), await call.stop(), await call.listed()];
+    expect(answers).toEqual([["_work"], true, false, ["_work"]]);
+    await call.setBroken(false);
+    expect([await logAfter(5000), await call.listed()]).toEqual(["bad begins, bad cancelled", []]);
+  }));
+
+test("endings that fail take none of the places of running work", () =>
+  play(async ({ call, serve }) => {
+    await serve();
+    await call.setBroken(true);
+    await Promise.all(Array.from({ length: 100 }, () => call.add("a", 10)));
+    await sleep(500);
+    await call.add("b", 10);
+    expect(await call.listed()).toHaveLength(101);
+  }));
 
 class Busy extends Job {
   async block(duration: number): Promise<void> {
     await sleep(duration);
   }
   _onEndedSlowly(label: string): Promise<void> {
-    return sleep(400).then(() => void this.log.push(`${label} ended`));
+    const { ended, background } = servedContext();
+    return sleep(400).then(
+      () => void this.log.push(`${label} ${ended!.outcome} beside ${background.length}`),
+    );
+  }
+  watch(delay: number): void {
+    servedContext().start("_watch", delay);
+  }
+  async *_watch(delay: number): AsyncGenerator<void> {
+    yield;
+    await sleep(delay);
+    this.isBroken = servedContext().cancel("_work");
+  }
+  hasCancelled(): boolean {
+    return this.isBroken;
   }
 }
 
-const urgent = { ...options, endingsFirst: true };
+type BusyCalls = Record<"block" | "watch", (duration: number) => Promise<void>> & {
+  hasCancelled(): Promise<boolean>;
+};
+const slowly = { jobs: served(Busy, { ...options, endings: { _work: "_onEndedSlowly" } }) };
 
 test.each([
-  [false, "a begins, a writes"],
-  [true, "a begins, a writes, a returned"],
-])("with endingsFirst %s, a call that was waiting when the work ended finds %j", (endingsFirst, expected) =>
+  ["_onEnded", "a begins, a writes, a returned"],
+  ["_onEndedSlowly", "a begins, a writes, a returned beside 0"],
+])("the ending %s goes before a call that was waiting when the work ended", (_work, expected) =>
   play(
     async ({ call, serve }) => {
       await serve();
       await call.add("a", 100);
-      const busy = call as unknown as { block(duration: number): Promise<void> };
+      const busy = call as unknown as BusyCalls;
       const [, , log] = await Promise.all([busy.block(300), busy.block(10), call.read()]);
       expect(log).toBe(expected);
     },
-    { jobs: served(Busy, { ...options, endingsFirst }) },
+    { jobs: served(Busy, { ...options, endings: { _work } }) },
   ),
 );
 
-test.each([
-  [false, "a begins"],
-  [true, "a begins, a cancelled"],
-])(
-  "with endingsFirst %s, a call that was sent together with a cancellation finds %j",
-  (endingsFirst, expected) =>
-    play(
-      async ({ call, serve, logAfter }) => {
-        await serve();
-        await call.add("a", 1000);
-        await sleep(100);
-        const [, log] = await Promise.all([call.stop(), call.read()]);
-        expect([log, await logAfter(100)]).toEqual([expected, "a begins, a cancelled"]);
-      },
-      { jobs: served(Job, { ...options, endingsFirst }) },
-    ),
-);
+test("an ending goes before a call that was sent together with the cancellation", () =>
+  play(async ({ call, serve }) => {
+    await serve();
+    await call.add("a", 1000);
+    await sleep(100);
+    expect(await Promise.all([call.stop(), call.read()])).toEqual([true, "a begins, a cancelled"]);
+  }));
+
+test("a generator cannot cancel work whose ending has begun", () =>
+  play(async ({ call, serve, logAfter }) => {
+    await serve();
+    const busy = call as unknown as BusyCalls;
+    await Promise.all([call.add("a", 100), busy.watch(300)]);
+    expect([await logAfter(1000), await busy.hasCancelled()]).toEqual([
+      "a begins, a writes, a returned beside 1",
+      false,
+    ]);
+  }, slowly));
 
 class Late extends Busy {
   deadline(after: number): void {
@@ -232,7 +274,7 @@ test("an ending passes no timer that was due before it", () =>
       await Promise.all([late.block(500), call.read()]);
       expect(await logAfter(100)).toBe("a begins, a writes, expired, a returned");
     },
-    { jobs: served(Late, urgent) },
+    { jobs: served(Late, options) },
   ));
 
 class Session extends Job {
@@ -258,20 +300,20 @@ test("a synchronous ending passes no earlier one that awaits", () =>
       await Promise.all([(call as unknown as { both(): Promise<void> }).both(), call.read()]);
       expect(await logAfter(500)).toBe("first, second cancelled");
     },
-    { jobs: served(Session, { ...urgent, endings: { _save: "_onSaved", _work: "_onEnded" } }) },
+    { jobs: served(Session, { ...options, endings: { _save: "_onSaved", _work: "_onEnded" } }) },
   ));
 
-test("endings that return a promise take turns with calls", () =>
-  play(
-    async ({ call, serve }) => {
-      await serve();
-      await Promise.all(Array.from({ length: 50 }, (_, at) => call.add(`${at}`, 60_000)));
-      const start = Date.now();
-      await Promise.all([call.stop(), call.read()]);
-      expect(Date.now() - start).toBeLessThan(2000);
-    },
-    { jobs: served(Busy, { ...urgent, endings: { _work: "_onEndedSlowly" } }) },
-  ));
+test("a call passes slow endings after a second, and can still cancel their work", () =>
+  play(async ({ call, serve, logAfter }) => {
+    await serve();
+    await Promise.all(Array.from({ length: 10 }, (_, at) => call.add(`${at}`, 100)));
+    await sleep(300);
+    const start = Date.now();
+    expect(await call.stop()).toBe(true);
+    expect(Date.now() - start).toBeLessThan(1800);
+    const outcomes = (await logAfter(5000)).match(/returned|cancelled/g)!.join(" ");
+    expect(outcomes).toMatch(/^(returned ){3,5}(cancelled ?){5,7}$/);
+  }, slowly));
 
 class Batch {
   readonly jobs = table<boolean>({ onChange: "_onJob" });
@@ -297,7 +339,7 @@ class Batch {
 }
 
 test("synchronous endings keep a call waiting for a second at most", () =>
-  simulate({ keyspaces: { batches: served(Batch, urgent) }, nodes: 1, seed: 1, faults: [] }, async (sim) => {
+  simulate({ keyspaces: { batches: served(Batch, options) }, nodes: 1, seed: 1, faults: [] }, async (sim) => {
     await sim.spawn("server", (db) => db.batches.serve()).ready();
     const { call } = sim.db.batches.get("batch");
     await call.begin(100);
@@ -305,18 +347,6 @@ test("synchronous endings keep a call waiting for a second at most", () =>
     const start = Date.now();
     expect(await call.count()).toBeGreaterThan(20);
     expect(Date.now() - start).toBeLessThan(1500);
-  }));
-
-test("an erasure removes endings too", () =>
-  play(async ({ db, call, serve, logAfter }) => {
-    const first = await serve();
-    await call.setBroken(true);
-    await call.start("a", 1000, 2);
-    await db.jobs.delete("job");
-    expect(await logAfter(2000)).toBe("");
-    await serve();
-    first.kill();
-    expect(await logAfter(2000)).toBe("");
   }));
 
 test("work has the ending that a deploy has added since its start", () =>
@@ -387,14 +417,14 @@ test("an ending that waits is listed as one, and outlasts a discard of all waiti
     onTestFinished(() => note.mockRestore());
     await serve();
     await call.setBroken(true);
-    await call.start("a", 10);
+    await call.add("a", 10);
     await sleep(500);
+    await call.start("b", 10);
+    await sleep(1000);
     await discardAll(call);
     await call.setBroken(false);
-    expect(await logAfter(5000)).toBe("a begins, a writes, a returned");
-    expect(note.mock.lastCall![0].what).toBe(
-      "The ending _onEnded() (which holds up further runs of _work())",
-    );
+    expect(await logAfter(5000)).toBe("a begins, a writes, a cancelled, b begins, b writes, b returned");
+    expect(note.mock.lastCall![0].what).toBe("The ending _onEnded() (for which a run of _work() waits)");
   }));
 
 test("discarded work has its ending, also at a class that has lost the generator", () =>

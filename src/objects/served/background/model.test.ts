@@ -1,6 +1,6 @@
 /**
  * Random orders under drains, kills and rollbacks, in virtual time, against a model that knows only what
- * docs/guides/streams.md and object-servers.md promise of background work.
+ * docs/guides/streams.md and object-servers.md promise of background work, timers, messages and erasures.
  */
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
@@ -22,6 +22,7 @@ interface Order {
 class Provider {
   charges: { id: number; attempt: number }[] = [];
   refunds: number[] = [];
+  deposits: { id: number; amount: number }[] = [];
 
   charge(id: number, attempt: number): void {
     this.charges.push({ id, attempt });
@@ -29,15 +30,17 @@ class Provider {
   refund(id: number): void {
     this.refunds.push(id);
   }
-  read(): Pick<Provider, "charges" | "refunds"> {
-    return { charges: this.charges, refunds: this.refunds };
+  deposit(id: number, amount: number): void {
+    this.deposits.push({ id, amount });
+  }
+  read(): Pick<Provider, "charges" | "refunds" | "deposits"> {
+    return { charges: this.charges, refunds: this.refunds, deposits: this.deposits };
   }
 }
 
 const here = () => servedContext<{ providers: ServedKeyspace<Provider> }>();
 
 class Restaurant {
-  cancelled = new Set<number>();
   receipts: number[] = [];
   endings: { id: number; outcome: string }[] = [];
   isMended = false;
@@ -45,12 +48,11 @@ class Restaurant {
   pay(order: Order): string {
     return here().start("_charge", order);
   }
-  /** Trusts `cancel` to tell whether the ending has run, unless that may have had to wait. */
-  cancel(id: number, work: string, mayWait: boolean): boolean {
+  /** Trusts `cancel`: if it finds the work, the ending refunds. */
+  cancel(id: number, work: string): boolean {
     const { cancel, send, db } = here();
-    this.cancelled.add(id);
     if (cancel(work)) return true;
-    if (!mayWait || this.endings.some((each) => each.id === id)) send(db.providers, "bank").refund(id);
+    send(db.providers, "bank").refund(id);
     return false;
   }
   /** Makes calls queue up. The work of a call that throws must never run. */
@@ -72,11 +74,42 @@ class Restaurant {
     if (isDeclined) throw new Error("declined");
     this.receipts.push(id);
   }
-  _onCharged({ id, isBroken }: Order): void {
+  async _onCharged({ id, isBroken }: Order): Promise<void> {
     const { ended, send, db } = here();
+    if (id % 3 === 0) await sleep(5);
     this.endings.push({ id, outcome: ended!.outcome });
-    if (this.cancelled.has(id)) send(db.providers, "bank").refund(id);
+    if (ended!.outcome === "cancelled") send(db.providers, "bank").refund(id);
     if (isBroken && !this.isMended) throw new Error("broken");
+  }
+}
+
+/** A deposit is held while its work runs. The table is offered until a timer withdraws it. */
+class Table {
+  held = 0;
+  isOffered = false;
+
+  hold(id: number, offeredFor: number): number {
+    const { db, send, start, timers, now } = here();
+    [this.held, this.isOffered] = [id + 1, true];
+    send(db.providers, "bank").deposit(id, this.held);
+    start("_wait", id);
+    timers.set("_withdraw", { at: now + offeredFor });
+    return now + offeredFor;
+  }
+  accept(): boolean {
+    return this.isOffered;
+  }
+  leave(): void {
+    here().erase();
+  }
+  async *_wait(id: number): AsyncGenerator<void> {
+    yield sleep(id % 2 === 0 ? MAX_DURATION_MS : 2 * MAX_DURATION_MS);
+  }
+  _withdraw(): void {
+    this.isOffered = false;
+  }
+  _onWaited(id: number): void {
+    here().send(here().db.providers, "bank").deposit(id, -this.held);
   }
 }
 
@@ -114,25 +147,26 @@ function check(order: Known, books: Books, mayBeInterrupted: boolean): void {
 
 const FAULTS = ["drain", "kill", "rollback", "short drain"] as const;
 const MAX_DURATION_MS = 3_000;
+/** What a client knows of the cluster's time is late by up to a round trip. */
+const CLOCK_ERROR_MS = 50;
+const TABLES = 12;
 const DRAIN_TIMEOUT_MS = 20_000;
 
-/** Each eight seeds have every fault, on one server and on several. Every fifth keeps the default hold of endings. */
+/** Each eight seeds have every fault, on one server and on several. */
 const CASES = seeds(extent({ gate: 8, soak: 160 })).map((seed) => ({
   seed,
   fault: FAULTS[(seed - 1) % 4]!,
   count: (seed - 1) % 8 < 4 ? 1 : 2 + (seed % 2),
-  independent: seed % 5 === 0 ? [] : ["_charge"],
 }));
 
-test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, independent }) => {
+test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count }) => {
   const keyspacesOf = (release: string) => ({
     providers: served(Provider, { shards: 1 }),
+    tables: served(Table, { shards: 1, endings: { _wait: "_onWaited" } }),
     restaurants: served(Restaurant, {
       shards: 1,
       release,
       endings: { _charge: "_onCharged" },
-      endingsFirst: true,
-      independent,
     }),
   });
   return simulate({ keyspaces: keyspacesOf("1"), nodes: 1, seed, faults: [] }, async ({ db, spawn }) => {
@@ -150,7 +184,8 @@ test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, in
       up.push(
         spawn(
           `server ${++started}`,
-          (own) => Promise.all([own.restaurants.serve(terms), own.providers.serve(terms)]),
+          (own) =>
+            Promise.all([own.restaurants.serve(terms), own.tables.serve(terms), own.providers.serve(terms)]),
           { keyspaces },
         ),
       );
@@ -194,9 +229,22 @@ test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, in
       const [, , wasStopped] = await Promise.all([
         expect(call.dawdle({ ...order, id: -1 })).rejects.toThrow("taken back"),
         call.dawdle(null),
-        call.cancel(id, work, mayWait),
+        call.cancel(id, work),
       ]);
       return { ...order, mayWait, wasStopped };
+    }
+    /** Asks for a table around its deadline, and then erases it. */
+    async function guest(id: number): Promise<void> {
+      const table = db.tables.get(`${id}`).call;
+      await sleep(below(2000));
+      const deadline = await table.hold(id, below(2000));
+      await sleep(below(2500));
+      const lateBy = Date.now() - deadline;
+      const isAccepted = await table.accept();
+      if (Math.abs(lateBy) > CLOCK_ERROR_MS)
+        expect(isAccepted, `an offer after ${lateBy} ms`).toBe(lateBy < 0);
+      await sleep(below(2000));
+      await (id % 4 < 2 ? table.leave() : db.tables.delete(`${id}`));
     }
     /** Gives the orders half a minute to agree with the model. */
     async function settle(orders: readonly Known[]): Promise<void> {
@@ -204,6 +252,11 @@ test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, in
         const books = await read();
         expect([...books.charges, ...books.endings].filter(({ id }) => id < 0)).toEqual([]);
         try {
+          for (let id = 0; id < TABLES; id++)
+            expect(books.deposits.filter((each) => each.id === id).map(({ amount }) => amount)).toEqual([
+              id + 1,
+              -id - 1,
+            ]);
           return orders.forEach((order) => check(order, books, fault !== "drain"));
         } catch (error) {
           if (Date.now() > deadline) throw error;
@@ -215,8 +268,12 @@ test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, in
     if (fault === "rollback") await replaceAll("2", 0);
     // One of an object's hundred places is left to the work that is taken back.
     const customers = Array.from({ length: seed % 2 === 1 ? 99 : 10 + below(90) }, (_, id) => customer(id));
-    const [orders] = await Promise.all([Promise.all(customers), strike()]);
-    if (independent.length > 0) await settle(orders.filter(({ mayWait }) => !mayWait));
+    const [orders] = await Promise.all([
+      Promise.all(customers),
+      strike(),
+      ...Array.from({ length: TABLES }, (_, id) => guest(id)),
+    ]);
+    await settle(orders.filter(({ mayWait }) => !mayWait));
     await call.mend();
     if (fault === "rollback") await replaceAll("2", 0);
     await settle(orders);

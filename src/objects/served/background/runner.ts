@@ -1,6 +1,7 @@
 /** Keeps one attempt running for each piece of background work that a live object has stored (SPEC.md). */
 import { AGAIN } from "../../../api/objects/messages.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
+import { invariant } from "../../../core/assert.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
@@ -14,7 +15,7 @@ import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WorkAttempt, CAUSE_PREFIX, causeOf, type AttemptEnd } from "./attempt.ts";
 import { MAX_WORK } from "../schedule/work-draft.ts";
-import { endWork, failWork, type Outcome } from "../schedule/endings.ts";
+import { endWork, failWork, type Outcome, pendingEnding } from "../schedule/endings.ts";
 import type { Work } from "../schedule/work-table.ts";
 
 /** From one try at this owner to the next, from the third on. */
@@ -85,26 +86,26 @@ export class BackgroundRunner {
     const { host, name } = this.#object;
     const stored = schedule?.work.all ?? new Map<string, Work>();
     if (schedule !== null) schedule.work.hasChanged = false;
-    const stopping = this.#awaitingEnding(this.#loaded);
-    this.awaitsEnding = stopping.size > 0;
+    const stopping = new Set<string>();
+    this.awaitsEnding = false;
     for (const [id, { timer, attempt, method }] of this.#entries) {
       if (stored.has(id)) continue;
       timer?.cancel();
       attempt?.stop();
       if (attempt === null) this.#entries.delete(id);
-      else if (!host.definition.independent.includes(method)) stopping.add(method);
+      else stopping.add(method);
     }
     // The `finally` blocks and endings of earlier work come before the work that replaces it.
-    for (const work of stored.values()) if (!stopping.has(work.method)) this.#plan(work);
+    for (const work of stored.values())
+      if (this.#followsEnding(work)) this.awaitsEnding = true;
+      else if (!stopping.has(work.method)) this.#plan(work);
     if (this.#entries.size > 0) this.#unpin ??= host.pin(name);
     else this.#release();
   }
 
-  /** The generators of which no run begins, since the ending of an earlier one has yet to run (BG9). */
-  #awaitingEnding({ schedule }: LoadedState): Set<string> {
-    const { independent } = this.#object.host.definition;
-    const ended = schedule?.timers.pendingEndings.map(({ ending }) => ending!.ended.method);
-    return new Set(ended?.filter((method) => !independent.includes(method)));
+  /** Whether an ending has yet to commit whose work its starting call has cancelled (BG9). */
+  #followsEnding({ after }: Work): boolean {
+    return after?.some((id) => pendingEnding(this.#loaded.schedule!, id) !== undefined) === true;
   }
 
   close(why: string): void {
@@ -123,8 +124,9 @@ export class BackgroundRunner {
     const table = this.#loaded.schedule!.work;
     const stored = table.all.get(task.timer.id)!;
     const entry = this.#entryOf(stored);
-    // Either may have come about while the task waited.
-    if (this.#isHeld(entry) || this.#awaitingEnding(this.#loaded).has(stored.method)) {
+    invariant(!this.#followsEnding(stored), "Work begins before the ending of the work that it replaces.");
+    // A drain may have begun while the task waited.
+    if (this.#isHeld(entry)) {
       entry.timer?.cancel();
       entry.timer = null;
       return queue.settle(task, AGAIN);

@@ -6,7 +6,7 @@ import type { StoredFields } from "../base/fields.ts";
 import type { Grant } from "../capacity/pool.ts";
 import type { SlotLane } from "../capacity/scheduler.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
-import type { DueTask, Task } from "../owner/tasks.ts";
+import type { DueTask } from "../owner/tasks.ts";
 
 /** How long a load waits in a full heap. */
 const MAX_WAIT_MS = 5000;
@@ -14,9 +14,6 @@ const MAX_WAIT_MS = 5000;
 const SMALL_STATE_BYTES = 2048;
 
 export const FULL_HEAP_HINT = "Start more servers, or raise --max-old-space-size.";
-
-export const isUnawaited = (task: Task): boolean =>
-  task.kind === "update" || task.kind === "due" || (task.kind === "timer" && !task.timer.isWork);
 
 type Kind = "slot" | "load" | "decoding" | "timer";
 
@@ -74,8 +71,8 @@ export class ObjectGrants {
   /** Whether the waiting tasks lack a slot. The object is resumed when it has one. */
   delaysTasks(): boolean {
     const { host, queue } = this.#object;
-    const isPaced = queue.waiting.every(isUnawaited);
-    const lane: SlotLane = queue.waiting.some(({ kind }) => kind === "timer") ? "timer" : "finish";
+    const isPaced = queue.isUnawaited;
+    const lane: SlotLane = queue.hasTimer ? "timer" : "finish";
     if (this.awaits("slot") && (!isPaced || this.#grants.slot!.lane !== lane)) this.#giveBack("slot");
     if (isPaced) this.#grants.slot ??= host.scheduler.askSlot(lane, () => this.#object.resume());
     return this.awaits("slot");
@@ -84,7 +81,7 @@ export class ObjectGrants {
   /** Holds back the next commit until the object has a slot. */
   delayCommit(): void {
     const { host, queue, commitQueue } = this.#object;
-    if (!queue.waiting.every(isUnawaited) || this.#grants.slot !== null) return;
+    if (!queue.isUnawaited || this.#grants.slot !== null) return;
     this.#grants.slot = host.scheduler.askSlot("finish", () => release!(null));
     const release = this.awaits("slot") ? commitQueue.holdOpen() : null;
   }

@@ -126,7 +126,7 @@ export class ServerHost implements HostServices {
   /** How many objects were unloaded, and how many loads refused, for lack of memory. */
   readonly shortage = { evicted: 0, refused: 0 };
   readonly recentCalls = new RecentCalls();
-  readonly awaitingMethods = new Map<string, "promise" | "triggers">();
+  readonly awaitingMethods = new Set<string>();
   readonly methodTimeout: Millis;
   readonly server: string;
   readonly running = new Map<OwnedObject, Millis>();

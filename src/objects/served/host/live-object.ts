@@ -43,14 +43,14 @@ import type { ObjectTables } from "../owner/tables/tables.ts";
 import type { ReportThrottle } from "../../classes/telemetry/report-throttle.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { Activation } from "./activation.ts";
-import { isUnawaited, ObjectGrants } from "./grants.ts";
+import { ObjectGrants } from "./grants.ts";
 import { EMPTY_WEIGHT } from "../capacity/heap-estimate.ts";
 import type { Resident } from "../capacity/memory.ts";
 import { serveReads } from "./reads.ts";
 import type { Run } from "../owner/run.ts";
 import { TaskRunner } from "./runner.ts";
 import { TaskQueue } from "../owner/task-queue.ts";
-import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
+import { type CallTask, isUnawaited, methodOf, type Task } from "../owner/tasks.ts";
 import { type Wait, WAITS } from "../owner/waits.ts";
 
 /** The indexes wake an object several times a second. One that has failed to load waits this long. */
@@ -263,6 +263,10 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     return this.host;
   }
 
+  get endingNow(): string | undefined {
+    return this.#runner?.endingNow;
+  }
+
   keepTime(run: Run): void {
     if (this.#runsTimer) this.grants.takeSlot();
     this.guard(() => this.runner.keepTime(run));
@@ -344,7 +348,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     const grants = this.#grants;
     if (grants === null) return;
     if (this.#ownership === "gone") return grants.keepOnly(NO_NEEDS);
-    const wantsLoad = this.#ownership === "serving" && this.queue.waiting.length > 0 && grants.awaits("load");
+    const wantsLoad = this.#ownership === "serving" && this.queue.length > 0 && grants.awaits("load");
     // A load counts until its first method has begun, which may fill the object.
     const load = wantsLoad || this.#isLoading || this.#queue?.wait === WAITS.slice;
     grants.keepOnly({ slot: needsSlot, load, timer: this.#runsTimer });
@@ -358,66 +362,70 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   get #needsSlot(): boolean {
     if (this.#isBusy || this.#grants?.reads) return true;
     return (
-      this.runner.running === null &&
-      (this.queue.waiting.length > 0 || this.activation?.scheduled?.isDue === true)
+      this.runner.running === null && (this.queue.length > 0 || this.activation?.scheduled?.isDue === true)
     );
   }
 
   #advance(): void {
-    const { host, name, queue, commitQueue, runner } = this;
-    const reads = queue.takeReads();
-    if (reads !== null) {
-      const free = reads.filter((task) => this.#admitsRead(task));
-      this.guard(() => serveReads(this.activation!, free));
-      // Afterwards, since it unloads the object if it finds that the lease has run out.
-      host.use(name);
-    }
+    const { queue, commitQueue, runner } = this;
+    if (this.activation !== null) this.#serveReads(this.activation);
     queue.wait = null;
     while (runner.running === null && !this.#isLoading) {
       if (this.#ownership !== "serving") {
         const { isEmpty, admitsCall } = commitQueue;
         const last =
-          admitsCall && this.loaded !== null && this.connections.nextBeforeMove(queue.waiting, isEmpty);
+          admitsCall && this.loaded !== null && this.connections.nextBeforeMove(queue.calls, isEmpty);
         if (!last) return isEmpty && !this.connections.delaysMove ? this.#leave() : undefined;
-        queue.remove(last);
-        if (this.#isObsolete(last)) queue.settle(last, null);
+        if (this.#isObsolete(last)) queue.drop(last);
         else this.#start(last, this.#longWaitOf(last));
         continue;
       }
-      if (queue.waiting.length === 0) return;
+      if (queue.length === 0) return;
       queue.wait = this.#waitOfAll();
       if (queue.wait !== null) return;
       if (commitQueue.isEmpty && (this.loaded?.state.graph.needsReload === true || this.store.mayExpire))
         this.unload("its object is loaded again");
-      if (this.loaded === null) return this.guard(() => this.#load());
-      queue.wait = this.#startNext();
+      if (this.activation === null) return this.guard(() => this.#load());
+      queue.wait = this.#startNext(this.activation);
       if (queue.wait !== null) return;
     }
   }
 
+  #serveReads(activation: Activation): void {
+    const reads = activation.scheduled?.delaysReads === true ? null : this.queue.takeReads();
+    if (reads === null) return;
+    if (
+      this.#token === UNOWNED &&
+      (activation.loaded.schedule?.timers.next?.at ?? Infinity) <= this.host.time()
+    ) {
+      // Only an owner can run the timer, and the readers' next look-up makes one.
+      for (const task of reads) this.queue.settle(task, AGAIN);
+      return this.unload("a timer of its object is due");
+    }
+    const free = reads.filter((task) => this.#admitsRead(task));
+    this.guard(() => serveReads(activation, free));
+    // Afterwards, since it unloads the object if it finds that the lease has run out.
+    this.host.use(this.name);
+  }
+
   /** Takes one task out of the queue, or returns why the queue waits. */
-  #startNext(): Wait | null {
-    const { waiting } = this.queue;
-    const timer = waiting.length > 1 ? this.activation?.scheduled?.takeDueTimer() : null;
-    if (timer) this.queue.add(timer);
-    const ending = this.activation?.scheduled?.urgentEnding(waiting);
-    if (this.#isObsolete(ending && this.queue.putFirst(ending) ? ending : this.queue.next())) {
-      const first = waiting[0]!;
-      this.queue.remove(first);
-      this.queue.settle(first, null);
+  #startNext({ scheduled, generators }: Activation): Wait | null {
+    const task = this.queue.next(scheduled, generators);
+    if (task === undefined) return this.queue.length === 0 ? null : WAITS.generator;
+    if (this.#isObsolete(task)) {
+      this.queue.drop(task);
       return null;
     }
-    const at = this.activation?.generators?.nextToRun(waiting) ?? 0;
-    if (at < 0) return WAITS.generator;
-    const wait = this.#waitOf(waiting[at]!);
+    const wait = this.#waitOf(task);
     if (wait !== null && !wait.isLong) return wait;
-    this.#start(this.queue.take(waiting[at]!), wait);
+    this.#start(task, wait);
     return null;
   }
 
   #start(task: Task, wait: Wait | null): void {
     invariant(!this.#isLoading && this.activation !== null, "A task starts in an object that is not loaded.");
     invariant(this.runner.running === null, "A task starts while a method of its object runs.");
+    this.queue.take(task);
     if (wait === null) this.guard(() => this.runner.start(task, this.activation!), task);
     else this.#setAside(task, wait);
   }
@@ -430,7 +438,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (!commitQueue.admitsCall) return WAITS.commit;
     if (this.#token !== UNOWNED && !this.host.use(this.name)) return WAITS.lease;
     if (this.loaded?.state.graph.needsReload === true && !commitQueue.isEmpty) return WAITS.commit;
-    const mayBePaced = isUnawaited(this.queue.waiting[0]!) || this.#grants?.awaits("slot") === true;
+    const mayBePaced = this.queue.isUnawaited || this.#grants?.awaits("slot") === true;
     if (mayBePaced && this.grants.delaysTasks()) return WAITS.slot;
     return this.loaded !== null && !this.host.scheduler.askTime(this) ? WAITS.slice : null;
   }
@@ -494,8 +502,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   }
 
   get #isUnused(): boolean {
-    const hasTasks =
-      this.queue.waiting.length > 0 || this.runner.running !== null || !this.commitQueue.isEmpty;
+    const hasTasks = this.queue.length > 0 || this.runner.running !== null || !this.commitQueue.isEmpty;
     return !hasTasks && this.activation?.isUnused !== false && this.sockets().length === 0;
   }
 
@@ -516,7 +523,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   unload(why: string): void {
     const { activation } = this;
     this.activation = null;
-    this.#queue?.putBack(this.#queue.takeAside());
+    this.#queue?.putBack([...this.#queue.takeAside(), ...(this.#queue.takeReads() ?? [])]);
     this.#runner?.requeue();
     activation?.close(why);
   }

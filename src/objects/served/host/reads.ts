@@ -125,7 +125,7 @@ function inspect({ object, loaded }: Activation): Answer {
   const inspection: Inspection = {
     server: host.server,
     running: runner.method,
-    waiting: queue.waiting.length,
+    waiting: queue.length,
     waitsFor: queue.wait?.reason ?? null,
     streams: host.streams.countOf(name),
     sockets: object.sockets().length,

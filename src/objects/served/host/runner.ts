@@ -18,6 +18,7 @@ import { mustWait } from "../owner/tables/index-waits.ts";
 import { waitOfCall } from "../tables/unbuilt-index.ts";
 import type { Activation } from "./activation.ts";
 import type { ObjectGrants } from "./grants.ts";
+import { endingsOwed, Erasure } from "../owner/erasure.ts";
 import { Run } from "../owner/run.ts";
 import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
 import { actOn } from "./retries.ts";
@@ -29,14 +30,23 @@ const NONE: readonly never[] = [];
 const nothing = (): void => undefined;
 const unchanged = (result: string): Applied => ({ ok: true, result, patch: null, undo: nothing });
 
+const dropsEnding = (): KvorumError =>
+  refusal(
+    new KvorumError(
+      "bad-request",
+      "A generator or a trigger cannot erase an object whose background work has an ending to run.",
+      "Call erase() in that ending, or in a method.",
+    ),
+  );
+
 type RunningObject = StreamingObject & {
   readonly connections: ObjectSockets;
   readonly grants: ObjectGrants;
   paceCommit(): void;
 };
 
-/** What a task comes to. */
-type Plan = { readonly method: string; readonly args: string | readonly unknown[] } | Applied;
+/** What a task comes to. Without `args`, only the endings of a deletion run. */
+type Plan = { readonly method: string; readonly args: string | readonly unknown[] | null } | Applied;
 
 /** What commits with a task besides its reply. */
 interface Extras {
@@ -63,6 +73,10 @@ export class TaskRunner {
     return this.running && methodOf(this.running.task);
   }
 
+  get endingNow(): string | undefined {
+    return this.running?.isStale === false ? this.running.run.ended?.id : undefined;
+  }
+
   start(task: Task, activation: Activation): void {
     const { host, connections } = this.#object;
     const { loaded, scheduleRunner, generators, tables } = activation;
@@ -81,7 +95,8 @@ export class TaskRunner {
     const running = (this.running = { task, run, activation, isStale: false });
     if (tables !== null) this.#putOffForIndexes(task, run);
     // Not a promise: neither a read nor a generator may find the state ahead of the commit queue.
-    const onEnded = (outcome: Applied): void => {
+    const onEnded = (ended: Applied): void => {
+      const outcome = plan.args === null && ended.ok ? { ...ended, result: String(!loaded.isBlank) } : ended;
       run.hasEnded = true;
       this.running = null;
       const hasAwaited = host.running.delete(this.#object);
@@ -97,10 +112,13 @@ export class TaskRunner {
       }
       if (hasAwaited) queueMicrotask(() => this.#object.resume());
     };
-    let awaited: "promise" | "triggers" = "promise";
+    let erasure: Erasure | undefined;
     const settle = (instance: object): Promise<void> | null => {
-      awaited = "triggers";
-      return run.tableDraft!.triggers.settle(instance);
+      if (run.erases) erasure ??= new Erasure(run, activation);
+      return (
+        erasure?.step(instance) ??
+        (tables?.hasTriggers === true ? run.tableDraft!.triggers.settle(instance) : null)
+      );
     };
     host.telemetry.run(task, run.name, plan.method, () =>
       loaded.state.run(
@@ -108,13 +126,13 @@ export class TaskRunner {
         plan.args,
         run,
         (outcome) => this.#object.guard(() => onEnded(outcome), task),
-        tables?.hasTriggers === true ? settle : undefined,
+        tables?.hasTriggers === true || loaded.schedule !== null ? settle : undefined,
       ),
     );
     if (this.running !== running) return;
     host.running.set(this.#object, startedAt);
     if (task.kind === "timer") this.#object.grants.onTimerAwaits();
-    host.awaitingMethods.set(methodOf(task), awaited);
+    host.awaitingMethods.add(methodOf(task));
     if (generators?.delayMethods !== true) return activation.background?.share(run);
     // It is not declared `async`, and so was taken to end at once. A generator must not see its unfinished changes.
     this.requeue();
@@ -244,7 +262,9 @@ export class TaskRunner {
     const { kind, method } = task.request;
     if (kind === "delete") {
       run.erases = true;
-      return unchanged(String(!loaded.isBlank));
+      if (endingsOwed(run, loaded.schedule).length === 0) return unchanged(String(!loaded.isBlank));
+      task.hasRun = true;
+      return { method: kind, args: null };
     }
     if (loaded.replies.isErasedVisit(task)) return unchanged("null");
     if (kind === "retry" || kind === "discard")
@@ -298,6 +318,7 @@ export class TaskRunner {
     const erases = run.erases && !run.isErasurePending;
     const { state } = loaded;
     try {
+      if (erases && !run.hasEndedWork && endingsOwed(run, loaded.schedule).length > 0) throw dropsEnding();
       const blank = erases ? ObjectState.create(host.definition, name) : null;
       // An erasure has to remove the rows that triggers have got.
       if (!erases || run.tableDraft?.triggers.hasRun === true) tables?.save(run.tableDraft!, fields);

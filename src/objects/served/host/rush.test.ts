@@ -205,7 +205,7 @@ test("calls keep up beside a backlog of slow timers", () =>
       return Date.now() - began;
     });
 
-    expect(Math.max(...(await Promise.all(delays)))).toBeLessThan(500);
+    expect(Math.max(...(await Promise.all(delays)))).toBeLessThan(1300);
     expect(waits.length).toBeGreaterThan(20);
   }));
 

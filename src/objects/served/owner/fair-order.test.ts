@@ -1,6 +1,6 @@
-/** The order of a busy object's queue (../capacity/SPEC.md, CP7 and CP8). Capital letters are pages, b has a long timeout, and m a medium one. */
+/** The order of a busy object's queue (../capacity/SPEC.md, CP7). Capital letters are pages, b has a long timeout, and m a medium one. */
 import { expect, test } from "vitest";
-import { endOfTimers, FairOrder, insertTimer } from "./fair-order.ts";
+import { FairOrder } from "./fair-order.ts";
 import type { CallTask, Task } from "./tasks.ts";
 
 const callOf = (id: string, receivedAt = 0): CallTask =>
@@ -99,20 +99,6 @@ test("once a call has expired, those that are about to are passed over", () => {
   expect(queue.shift()!.id).toBe("A");
   order.giveTurn(queue, 100);
   expect(textOf(queue)).toBe("CB");
-});
-
-test("a timer passes only what came after it fell due", () => {
-  const queue = queueAfter("ABCD");
-  insertTimer(queue, other(), ({ id }) => id > "B");
-  expect(textOf(queue)).toBe("AB.CD");
-});
-
-test.each([
-  ["", 300, 300],
-  ["A.B", 300, 600],
-  [".AB", 5000, 6000],
-])("ahead of '%s', timers that begin at %i follow each other until %i", (tasks, now, end) => {
-  expect(endOfTimers(queueAfter(tasks), now)).toBe(end);
 });
 
 test.each([

@@ -1,5 +1,5 @@
 /**
- * The order of a busy object's queue, in which nobody starves (../capacity/SPEC.md, CP7 and CP8). Each call gets a round:
+ * The order of a busy object's queue, in which nobody starves (../capacity/SPEC.md, CP7). Each call gets a round:
  * the one after its caller's previous call, or else the one after the present. The queue is sorted by rounds. Since every
  * page is a caller, the program's calls also pass those of pages that came later.
  */
@@ -22,8 +22,6 @@ const STOPPING_SHARE = 0.8;
 
 /** Where calls expire anyway, one with less than this share of its timeout left would be answered too late. */
 const SPARE_SHARE = 0.1;
-/** A time and not a number of timers, since each may await a slow service. */
-export const MAX_TIMERS_MS = 1000;
 
 type Group = "pages" | "program";
 
@@ -131,15 +129,4 @@ function placeOfCall(queue: readonly Task[], task: CallTask, round: number): num
     place = at;
   }
   return place;
-}
-
-/** Puts a timer ahead of the tasks that came after it fell due. It must not pass an earlier call, which may cancel it. */
-export function insertTimer(queue: Task[], timer: Task, cameLater: (task: Task) => boolean): void {
-  queue.splice(queue.findLastIndex((other) => !cameLater(other)) + 1, 0, timer);
-}
-
-/** Until when timers that begin now may follow each other ahead of the queue. They at most double a call's wait. */
-export function endOfTimers(queue: readonly Task[], now: Millis): Millis {
-  const first = queue.find((task) => task.kind === "call");
-  return now + Math.min(MAX_TIMERS_MS, now - (first?.receivedAt ?? now));
 }

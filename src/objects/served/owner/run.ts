@@ -54,6 +54,8 @@ export interface RunHost {
   readonly commitQueue: { batchedWrites(): PendingWrites | undefined };
   /** Those of its loaded state. */
   readonly tables: Tables | null;
+  /** The work whose ending is running. */
+  readonly endingNow: string | undefined;
   /** Commits the time of the run, unless that has ended. */
   keepTime(run: Run): void;
   /** Tells the server how much memory the object takes now. */
@@ -96,6 +98,8 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   workDraft: WorkDraft | null = null;
   attempt = 0;
   erases = false;
+  /** Its erasure has run the endings of all background work. */
+  hasEndedWork = false;
   hasEnded = false;
   isAborted = false;
   isReadOnly = false;
@@ -216,12 +220,16 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     return compute(this, call);
   }
 
-  get #work(): WorkDraft {
+  get endingNow(): string | undefined {
+    return this.host.endingNow;
+  }
+
+  get work(): WorkDraft {
     return (this.workDraft ??= new WorkDraft(this, this.#schedule));
   }
 
   get background(): ServedContext["background"] {
-    return this.#work.list();
+    return this.work.list();
   }
 
   get undelivered(): number {
@@ -247,11 +255,11 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   get start(): ServedContext["start"] {
-    return (method, ...args) => this.#work.start(method, args);
+    return (method, ...args) => this.work.start(method, args);
   }
 
   get cancel(): ServedContext["cancel"] {
-    return (work) => this.#work.cancel(work);
+    return (work) => this.work.cancel(work);
   }
 
   get setAlarm(): ServedContext["setAlarm"] {
@@ -270,7 +278,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     return () => {
       this.check("erase");
       this.erases = true;
-      this.workDraft?.reset();
+      this.workDraft?.started.splice(0);
       this.timerDraft?.reset();
     };
   }

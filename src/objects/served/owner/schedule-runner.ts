@@ -10,14 +10,14 @@ import { ChannelSender, describe, type SendingObject } from "../messaging/channe
 import type { Pool } from "../capacity/pool.ts";
 import type { Channel, Message, Refused, Unsent } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
-import { MAX_TIMERS_MS } from "./fair-order.ts";
+import { MAX_TIMERS_MS } from "./order.ts";
 import { Run, type RunHost } from "./run.ts";
-import { type CallTask, event, isAsync, type ObjectHost, type Task } from "./tasks.ts";
+import { type CallTask, event, type ObjectHost, type Task } from "./tasks.ts";
 import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
-import { endWork, scheduleMissedEndings, startWork } from "../schedule/endings.ts";
+import { cancelWork, pendingEnding, scheduleMissedEndings, startWork } from "../schedule/endings.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import { WaitingWork, type Why, whyOf } from "./waiting-work.ts";
 
@@ -30,11 +30,8 @@ const SURVEY_EVERY_MS = 1000;
 
 const NONE: readonly never[] = [];
 
-/** Timers that were due before their method had ended, with the time of that end. */
-const setLateAt = new WeakMap<Timer, number>();
-
 interface ScheduledActivation {
-  readonly object: RunHost & { readonly host: ObjectHost };
+  readonly object: RunHost & { readonly host: ObjectHost; resume(): void };
   readonly loaded: LoadedState;
   readonly isClosed: boolean;
 }
@@ -44,14 +41,12 @@ interface Armed {
   readonly id: string;
   readonly at: number;
   readonly handle: TimerHandle;
-  /** Null for a wake, and once the timer's task has been made. */
-  timer: Timer | null;
 }
 
 export class ScheduleRunner implements SendingObject {
   readonly host: ObjectHost;
   readonly #activation: ScheduledActivation;
-  readonly #object: RunHost;
+  readonly #object: ScheduledActivation["object"];
   readonly #loaded: LoadedState;
   #armed: Armed | null = null;
   #senders: Map<Channel, ChannelSender> | null = null;
@@ -59,10 +54,9 @@ export class ScheduleRunner implements SendingObject {
   #windows: Map<string, Pool> | null = null;
   /** The timers that are due, but wait for the crash guard or an index. */
   #paused: readonly Timer[] = NONE;
-  /** Since when endings have followed each other ahead of the queue. */
-  #urgentSince: number | null = null;
   #surveyAt = 0;
-  #loadedAt = 0;
+  /** While reads wait for the timers that were due at the load: its time, and what ends their wait. */
+  #catchUp: { readonly time: number; readonly handle: TimerHandle } | null = null;
 
   constructor(activation: ScheduledActivation) {
     this.host = activation.object.host;
@@ -93,36 +87,29 @@ export class ScheduleRunner implements SendingObject {
     return this.#windows !== null && [...this.#windows.values()].some(({ waiting }) => waiting > 0);
   }
 
-  /** The task of the next timer, once, if that is due. A busy object asks, since the clock rings only between turns. */
-  takeDueTimer(): Task | null {
-    const armed = this.#armed;
-    if (armed === null || armed.timer === null || !this.isDue) return null;
-    const { timer } = armed;
-    armed.timer = null;
-    armed.handle.cancel();
-    return this.#timerTask(timer);
+  /** Whether reads still wait for a timer that was due when the object was loaded (ORDER.md). */
+  get delaysReads(): boolean {
+    if (this.#catchUp !== null && (this.#nextTimer?.at ?? Infinity) > this.#catchUp.time) this.#endCatchUp();
+    return this.#catchUp !== null;
   }
 
-  /**
-   * The task of the next ending, if that has to run before all calls (../background/SPEC.md, BG11). One that awaits or
-   * fails takes its turn like any timer, and so do all once they have delayed a call, which might otherwise time out.
-   */
-  urgentEnding(waiting: readonly Task[]): Task | null {
-    if (!this.host.definition.endingsFirst) return null;
+  /** A task for the earliest timer or ending, if that is due. */
+  dueTimer(): Task | null {
+    const timer = this.#nextTimer;
+    return timer !== null && timer.at <= this.host.time() ? timerTask(timer) : null;
+  }
+
+  get #nextTimer(): Timer | null {
     const timers = this.#schedule?.timers;
-    const ending = timers?.nextEnding((timer) => this.#canRun(timer));
-    if (!ending || isAsync(this.host, ending.method)) return (this.#urgentSince = null);
-    const now = this.host.caller.driver.clock.now();
-    const since = (this.#urgentSince ??= now);
-    const call = waiting.find((task) => task.kind === "call");
-    if (call !== undefined && now - Math.max(since, call.receivedAt) > MAX_TIMERS_MS) return null;
-    // Timers keep their order, and the earlier one must not pass a call that may cancel it.
-    const first = timers!.next!;
-    return first.at < ending.at && this.#canRun(first) ? null : this.#timerTask(ending);
+    if (timers === undefined) return null;
+    return this.#paused.length > 0
+      ? timers.nextExcept(new Set(this.#paused.map(({ id }) => id)))
+      : timers.next;
   }
 
-  #canRun(timer: Timer): boolean {
-    return timer.failures === 0 && !this.#paused.includes(timer);
+  #endCatchUp(): void {
+    this.#catchUp?.handle.cancel();
+    this.#catchUp = null;
   }
 
   // The steps of a task
@@ -159,7 +146,8 @@ export class ScheduleRunner implements SendingObject {
       throw streamAsMessage(method);
     }
     if (task.kind !== "timer") return null;
-    const { timer } = task;
+    // A call may have cancelled the work of an ending since its task was made.
+    const timer = this.#schedule!.timers.get(task.timer.name)!;
     if (timer.ending !== undefined) {
       run.ended = timer.ending.ended;
       run.setCaller(timer.ending);
@@ -213,9 +201,15 @@ export class ScheduleRunner implements SendingObject {
   /** Takes up what a load has found. */
   resume(): void {
     const schedule = this.#schedule;
-    this.#loadedAt = this.host.time();
     if (schedule === null) return;
     scheduleMissedEndings(this.host, schedule);
+    if (this.dueTimer() !== null) {
+      const handle = this.host.caller.driver.clock.setTimer(MAX_TIMERS_MS, () => {
+        this.#endCatchUp();
+        this.#object.resume();
+      });
+      this.#catchUp = { time: this.host.time(), handle };
+    }
     this.#arm();
     for (const channel of schedule.sent.channels.values()) this.#dispatch(channel);
     this.waiting.prune();
@@ -224,6 +218,7 @@ export class ScheduleRunner implements SendingObject {
   }
 
   close(): void {
+    this.#endCatchUp();
     this.#disarm();
     for (const sender of this.#senders?.values() ?? []) sender.withdraw();
   }
@@ -387,12 +382,14 @@ export class ScheduleRunner implements SendingObject {
   #saveWork({ workDraft, isErasurePending }: Run): void {
     if (workDraft === null || isErasurePending) return;
     const { started, cancelled } = workDraft;
-    for (const work of started) {
-      if (cancelled.has(work.id) && !this.host.definition.endings.has(work.method)) continue;
-      startWork(this.host, this.#loaded.needSchedule(), work);
-      this.#loaded.isBlank = false;
-    }
-    for (const id of cancelled) endWork(this.host, this.#loaded.needSchedule(), id, { outcome: "cancelled" });
+    if (started.length + cancelled.size === 0) return;
+    const schedule = this.#loaded.needSchedule();
+    for (const work of started.filter(({ id }) => cancelled.has(id))) startWork(this.host, schedule, work);
+    for (const id of cancelled) cancelWork(this.host, schedule, id);
+    const after = [...cancelled].filter((id) => pendingEnding(schedule, id) !== undefined);
+    const kept = started.filter(({ id }) => !cancelled.has(id));
+    for (const work of kept) startWork(this.host, schedule, after.length > 0 ? { ...work, after } : work);
+    if (kept.length + after.length > 0) this.#loaded.isBlank = false;
     workDraft.reset();
   }
 
@@ -403,8 +400,8 @@ export class ScheduleRunner implements SendingObject {
     for (const [name, timer] of timerDraft.changes) {
       if (timer === null) this.#schedule?.timers.remove(name);
       else {
-        const [saved, now] = [{ ...timer, id: this.#newId() }, this.host.time()];
-        if (saved.at < now) setLateAt.set(saved, now);
+        const now = this.host.time();
+        const saved = { ...timer, id: this.#newId(), setAt: timer.at < now ? now : undefined };
         this.#loaded.needSchedule().timers.set(saved);
         this.#loaded.isBlank = false;
       }
@@ -429,8 +426,7 @@ export class ScheduleRunner implements SendingObject {
       this.#paused = this.#paused.filter(({ name, id }) => timers.get(name)?.id === id);
     // A paused timer keeps the wake in the past.
     const wake = this.#paused.length > 0 ? null : this.#schedule!.wake;
-    const next =
-      this.#paused.length > 0 ? timers.nextExcept(new Set(this.#paused.map(({ id }) => id))) : timers.next;
+    const next = this.#nextTimer;
     const timer = next !== null && (wake === null || next.at <= Math.max(host.time(), wake.at)) ? next : null;
     const due = timer ?? wake;
     if (due?.id === this.#armed?.id) return;
@@ -447,18 +443,9 @@ export class ScheduleRunner implements SendingObject {
           this.name,
           this.updateTask(() => this.#disarm()),
         );
-      else {
-        this.#armed!.timer = null;
-        host.take(this.name, this.#timerTask(timer));
-      }
+      else host.take(this.name, timerTask(timer));
     });
-    this.#armed = { id, at, handle, timer };
-  }
-
-  /** It counts no bytes, so that an object can queue it by itself. */
-  #timerTask(timer: Timer): Task {
-    const readyAt = Math.max(setLateAt.get(timer) ?? timer.at, this.#loadedAt);
-    return { kind: "timer", timer, readyAt, ...event(`alarm ${timer.id}`, timer.at), bytes: 0 };
+    this.#armed = { id, at, handle };
   }
 
   #disarm(): void {
@@ -482,6 +469,14 @@ export class ScheduleRunner implements SendingObject {
     return uniqueId(this.host.caller.driver);
   }
 }
+
+/** It counts no bytes, so that an object can queue it by itself. */
+const timerTask = (timer: Timer): Task => ({
+  kind: "timer",
+  timer,
+  ...event(`alarm ${timer.id}`, timer.at),
+  bytes: 0,
+});
 
 /** Whether the index entry with this id is still valid. */
 export const needsEntry = (id: string, { alarm, wake, waiting }: Progress): boolean =>

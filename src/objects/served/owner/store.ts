@@ -185,6 +185,10 @@ export class ObjectStore {
     if (deletion !== undefined) {
       const answer = returned(String(!loaded.isBlank));
       deletion.hasRun = true;
+      for (const { method } of loaded.schedule?.timers.endings ?? []) {
+        const problem = "The ending does not run, since its object is deleted and cannot be loaded.";
+        this.#backend.report(new KvorumError("aborted", problem), this.#name, method);
+      }
       loaded.erase(loaded.state, fields);
       loaded.replies.add(deletion, answer, ++loaded.calls, this.#backend.time(), fields);
     }

@@ -1,11 +1,11 @@
-/** The open tasks of one object: which may run, so that no call runs twice, and in which order they wait. */
+/** The open tasks of one object: which may run, so that no call runs twice. `order.ts` chooses the next. */
 import { AGAIN, type Answer, bytesOfText, LOST, refusal } from "../../../api/objects/messages.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { isPairedJoin, VISIT_OVER } from "../../classes/visit-calls.ts";
 import { failed, positioned } from "../network/answers.ts";
 import { MAX_QUEUED_CALLS } from "../options.ts";
-import { endOfTimers, FairOrder, insertTimer, LONG_QUEUE } from "./fair-order.ts";
-import { needsEntry } from "./schedule-runner.ts";
+import { type Stepping, TaskOrder } from "./order.ts";
+import { needsEntry, type ScheduleRunner } from "./schedule-runner.ts";
 import { KeptReplies } from "../storage/kept-replies.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import {
@@ -13,6 +13,8 @@ import {
   type CallTask,
   isAwaitedCall,
   isCopyOf,
+  isTimer,
+  isUnawaited,
   mayBeRefused,
   type ObjectHost,
   type Task,
@@ -36,36 +38,51 @@ export interface QueueOwner {
   resume(): void;
 }
 
-const isFirstTry = (task: Task): boolean => task.kind === "timer" && !task.timer.isWork && !task.verdict;
+const isFirstTry = (task: Task): boolean => isTimer(task) && !task.verdict;
 
 export class TaskQueue {
   /** Why none of them starts, although no method runs. */
   wait: Wait | null = null;
   readonly #object: QueueOwner;
-  #waiting: Task[] = [];
+  readonly #order: TaskOrder;
   #aside: TasksAside | null = null;
   /** The tasks that wait, run or commit, by id. Null without any, since most objects of a server are idle. */
   #open: Map<string, Task> | null = null;
   #reads: CallTask[] | null = null;
   /** By origin, the last read that came in its turn. No stored reply tells that to the call after it. */
   #lastReads: Map<string, number> | null = null;
-  /** Null while the queue is short. */
-  #order: FairOrder | null = null;
-  /** While timers follow each other: the driver's time after which the next one passes nothing. */
-  #timersEndAt: number | null = null;
   #handedOver: ReadonlySet<Task> | null = null;
 
   constructor(object: QueueOwner) {
     this.#object = object;
+    this.#order = new TaskOrder(object.host);
   }
 
   /** Reads are among them only while the object is not loaded. */
   get waiting(): readonly Task[] {
-    return this.#waiting;
+    return [...this.#order.timers, ...this.#order.others];
+  }
+
+  /** The same without timers, and without a copy. */
+  get calls(): readonly Task[] {
+    return this.#order.others;
+  }
+
+  get length(): number {
+    return this.#order.length;
+  }
+
+  get hasTimer(): boolean {
+    return this.#order.timers.length > 0;
+  }
+
+  /** Whether nobody waits for any of its tasks. */
+  get isUnawaited(): boolean {
+    return this.#reads === null && this.#order.others.every(isUnawaited);
   }
 
   get isIdle(): boolean {
-    return this.#open === null && this.#waiting.length === 0 && this.#aside === null;
+    return this.#open === null && this.length === 0 && this.#aside === null;
   }
 
   /** The calls whose method has yet to start, including reads and those that are set aside. */
@@ -105,75 +122,44 @@ export class TaskQueue {
 
   /** A caller that has filled the queue does not lock the others out. */
   #hasRoomFor(task: Task): boolean {
-    const count = task.kind === "call" && task.isRead ? (this.#open?.size ?? 0) : this.#waiting.length;
+    const count = task.kind === "call" && task.isRead ? (this.#open?.size ?? 0) : this.length;
     if (count < MAX_QUEUED_CALLS) return true;
-    return (
-      count < 2 * MAX_QUEUED_CALLS &&
-      task.kind === "call" &&
-      this.#order?.passes(this.#waiting, task) === true
-    );
+    return count < 2 * MAX_QUEUED_CALLS && task.kind === "call" && this.#order.wouldPass(task);
   }
 
-  #enqueue(task: Task): void {
-    const waiting = this.#waiting;
-    if (waiting.length < LONG_QUEUE) this.#order = null;
-    if (task.kind === "timer" && !task.timer.isWork && this.#now <= (this.#timersEndAt ?? Infinity))
-      insertTimer(waiting, task, (other) => this.#cameAfter(task.readyAt ?? task.timer.at, other));
-    else if (task.kind === "call" && waiting.length >= LONG_QUEUE)
-      (this.#order ??= new FairOrder()).insert(waiting, task);
-    else waiting.push(task);
+  /** The task to start now, if any can. A due timer joins the queue here, since the clock rings only between turns. */
+  next(schedule: ScheduleRunner | null, stepping: Stepping | null): Task | undefined {
+    const due = schedule?.dueTimer();
+    if (due && !this.has(due)) this.admit(due);
+    for (let first; (first = this.#order.timers[0]) !== undefined && schedule?.isObsolete(first) !== false;)
+      this.drop(first);
+    return this.length === 0 ? undefined : this.#order.next(stepping);
   }
 
-  /** The task whose turn it is, which is then the first. */
-  next(): Task {
-    if (this.#waiting.length >= LONG_QUEUE) this.#order?.giveTurn(this.#waiting, this.#now);
-    return this.#waiting[0]!;
-  }
-
-  /** Has the task, or its waiting copy, be the next. False if that is open, but does not wait here. */
-  putFirst(task: Task): boolean {
-    if (!this.has(task)) this.admit(task);
-    const at = this.#waiting.findLastIndex(({ id }) => id === task.id);
-    if (at > 0) this.#waiting.unshift(...this.#waiting.splice(at, 1));
-    return at >= 0;
+  /** Takes out a waiting task in order to start it. */
+  take(task: Task): void {
+    this.#order.take(task);
   }
 
   /** Has tasks that were taken out run before all others, in this order. */
   putBack(tasks: readonly Task[]): void {
-    if (tasks.length > 0) this.#waiting = [...tasks, ...this.#waiting];
+    this.#order.putBack(tasks);
   }
 
   /** Takes a task out without settling it. False if it does not wait here. */
   remove(task: Task): boolean {
-    const at = this.#waiting.indexOf(task);
-    if (at === 0) this.#waiting.shift();
-    else if (at > 0) this.#waiting.splice(at, 1);
-    return at >= 0;
+    return this.#order.remove(task);
+  }
+
+  /** Settles a waiting task that nobody needs any more. */
+  drop(task: Task): void {
+    this.#order.remove(task);
+    this.settle(task, null);
   }
 
   /** Settles all that wait. */
   turnAway(answerTo: (task: Task) => Answer): void {
-    for (const task of this.#waiting.splice(0)) this.settle(task, answerTo(task));
-  }
-
-  /** Takes out a waiting task in order to start it. */
-  take(task: Task): Task {
-    this.remove(task);
-    this.#order?.onStart(task, this.#now);
-    if (task.kind === "timer") this.#timersEndAt ??= endOfTimers(this.#waiting, this.#now);
-    else this.#timersEndAt = null;
-    return task;
-  }
-
-  get #now(): number {
-    return this.#object.host.caller.driver.clock.now();
-  }
-
-  /** `time` is the cluster's. Updates have no order, and tasks that run again keep their place. */
-  #cameAfter(time: number, task: Task): boolean {
-    if (task.kind === "socket") return task.hook === "onMessage" && task.stamp > time;
-    if (task.kind !== "call") return task.kind === "update";
-    return !task.hasRun && this.#now - task.receivedAt < this.#object.host.time() - time;
+    for (const task of this.#order.takeAll()) this.settle(task, answerTo(task));
   }
 
   /** Queues the task, or settles it if it need not or must not run. An unloaded object cannot tell yet. */
@@ -185,12 +171,12 @@ export class TaskQueue {
       return false;
     }
     (this.#open ??= new Map()).set(task.id, task);
-    if (loaded === null || task.kind !== "call") this.#enqueue(task);
+    if (loaded === null || task.kind !== "call") this.#order.add(task);
     else if (task.isRead) {
       this.#noteRead(task, loaded);
       (this.#reads ??= []).push(task);
     } else {
-      this.#enqueue(task);
+      this.#order.add(task);
       if (task.request.idempotencyKey !== undefined)
         (loaded.kept ??= new KeptReplies(this.#object)).lookUp(task);
     }
@@ -200,7 +186,7 @@ export class TaskQueue {
   /** Judges the waiting tasks anew, after an attempt to load. */
   admitAgain(): void {
     const now = this.#object.host.caller.driver.clock.now();
-    const tasks = this.#waiting.splice(0);
+    const tasks = this.#order.takeAll();
     this.#lastReads = null;
     for (const { id } of tasks) this.#open?.delete(id);
     for (const task of tasks) {
@@ -213,7 +199,7 @@ export class TaskQueue {
   /** A `delete` that may run before the other tasks. One with an idempotency key would need a look-up first. */
   dueDeletion(loaded: LoadedState): CallTask | undefined {
     const now = this.#object.host.caller.driver.clock.now();
-    const calls = this.#waiting.filter((task) => task.kind === "call");
+    const calls = this.calls.filter((task) => task.kind === "call");
     return calls.find(
       (task) =>
         task.request.kind === "delete" &&

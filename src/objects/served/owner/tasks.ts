@@ -109,8 +109,6 @@ export interface SocketTask extends Queued {
 export interface TimerTask extends Queued {
   readonly kind: "timer";
   readonly timer: Timer;
-  /** The cluster's time since which it is due, has been set, and its object is loaded. Background work has none. */
-  readonly readyAt?: number;
 }
 
 /** A change of the schedule that no method makes, such as the receipt of a message. */
@@ -131,8 +129,8 @@ export type Task = CallTask | StepTask | SocketTask | TimerTask | UpdateTask | D
 
 /** The server, as the parts of an object see it. */
 export interface ObjectHost extends Backend {
-  /** The methods whose calls have awaited, and whether that was for their own promise or only for triggers. */
-  readonly awaitingMethods: Map<string, "promise" | "triggers">;
+  /** The methods whose calls have awaited, for their own promise or for triggers or endings. */
+  readonly awaitingMethods: Set<string>;
   readonly methodTimeout: Millis;
   readonly dueIndex: DueIndex;
   readonly scheduler: ServerScheduler;
@@ -227,10 +225,15 @@ export const mayBeRefused = (task: Task): boolean =>
 export const isAwaitedCall = (task: Task): task is CallTask =>
   task.kind === "call" && !isFollowing(task.request.kind);
 
-/** Whether the method is declared `async`, or has returned a promise. */
-export const isAsync = ({ definition, awaitingMethods }: ObjectHost, method: string): boolean =>
-  awaitingMethods.get(method) === "promise" ||
-  (definition.has(method) && definition.functionOf(method).constructor.name === "AsyncFunction");
+/** Whether it runs a stored timer or an ending. Background work only begins as a timer's task. */
+export const isTimer = (
+  task: Task,
+): task is TimerTask & { readonly timer: { readonly isWork?: undefined } } =>
+  task.kind === "timer" && !task.timer.isWork;
+
+/** Nobody waits for such a task, so it needs a slot (../capacity/SPEC.md). */
+export const isUnawaited = (task: Task): boolean =>
+  task.kind === "update" || task.kind === "due" || isTimer(task);
 
 /** Empty for a task that runs none. */
 export function methodOf(task: Task): string {

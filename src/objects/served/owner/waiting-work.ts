@@ -43,9 +43,9 @@ export class WaitingWork {
     const message = refused === undefined ? undefined : this.#schedule.sent.refused.get(refused)?.message;
     if (isWork) this.#noteWork(id, method, why);
     else if (timer.ending) {
-      const generator = timer.ending.ended.method;
-      const isIndependent = this.#host.definition.independent.includes(generator);
-      const hold = isIndependent ? "" : ` (which holds up further runs of ${generator}())`;
+      const { ended } = timer.ending;
+      const held = [...this.#schedule.work.all.values()].find(({ after }) => after?.includes(ended.id));
+      const hold = held === undefined ? "" : ` (for which a run of ${held.method}() waits)`;
       this.#note("timer", name, { what: `The ending ${method}()${hold}`, method }, why);
     } else if (message !== undefined)
       this.#note(

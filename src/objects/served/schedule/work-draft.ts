@@ -5,10 +5,11 @@ import { encodeArguments, encodeValue } from "../../classes/encoding.ts";
 import type { Identity } from "../../state/calls/call-context.ts";
 import { refusal } from "../../state/errors.ts";
 import { type Drafting } from "../timers/draft.ts";
+import type { EndedWork } from "../timers/table.ts";
 import type { Schedule } from "./schedule.ts";
 import type { Work } from "./work-table.ts";
 
-/** Work that was started, and is running or has failed. */
+/** Work that is running, has failed, or whose ending has yet to commit. */
 export interface BackgroundWork {
   /** What `start` returned. */
   readonly id: string;
@@ -28,7 +29,9 @@ const MAX_PENDING_ENDINGS = 200;
 type StartingRun = Drafting & {
   readonly origin: string;
   readonly caller: Identity | undefined;
-  readonly ended: object | undefined;
+  readonly ended: { readonly id: string } | undefined;
+  /** The work whose ending runs now, in this run or beside it. */
+  readonly endingNow: string | undefined;
 };
 
 export class WorkDraft {
@@ -64,7 +67,7 @@ export class WorkDraft {
     const args = encodeArguments(given, definition.maxArgumentBytes, definition.classes);
     definition.checkArguments(method, args);
     this.#checkFailed(method);
-    if (this.list().filter(({ error }) => error === undefined).length >= MAX_WORK)
+    if (this.#running().length >= MAX_WORK)
       throw refusal(
         new KvorumError("overloaded", `An object runs at most ${MAX_WORK} generators in the background.`),
       );
@@ -88,24 +91,44 @@ export class WorkDraft {
 
   cancel(idOrMethod: string): boolean {
     this.#run.check("cancel");
-    const found = this.list().filter(({ id, method }) => id === idOrMethod || method === idOrMethod);
+    // An ending that has begun already knows its outcome.
+    const pending = this.#pending().filter(({ id }) => id !== this.#run.endingNow);
+    const found = [...this.#running(), ...this.#failed(), ...pending].filter(
+      ({ id, method }) => id === idOrMethod || method === idOrMethod,
+    );
     for (const { id } of found) this.cancelled.add(id);
-    return found.length > 0;
+    return found.some((work) => !("outcome" in work) || work.outcome !== "cancelled");
   }
 
   list(): BackgroundWork[] {
-    const table = this.#stored?.work;
-    return [...(table?.all.values() ?? []), ...(table?.failed.values() ?? []), ...this.started]
-      .filter(({ id }) => !this.cancelled.has(id))
+    return [...this.#pending(), ...this.#failed(), ...this.#running()]
       .map(infoOf)
       .sort((a, b) => a.startedAt - b.startedAt);
   }
 
-  /** Failed work has limits of its own, which stop only its generators. */
-  #checkFailed(method: string): void {
-    const failed = [...(this.#stored?.work.failed.values() ?? [])].filter(
+  #failed(): Work[] {
+    return [...(this.#stored?.work.failed.values() ?? [])].filter(({ id }) => !this.cancelled.has(id));
+  }
+
+  #running(): Work[] {
+    return [...(this.#stored?.work.all.values() ?? []), ...this.started].filter(
       ({ id }) => !this.cancelled.has(id),
     );
+  }
+
+  /** The work that has ended, and whose ending has yet to commit. An ending does not see its own. */
+  #pending(): (BackgroundWork & Pick<EndedWork, "outcome">)[] {
+    return (this.#stored?.timers.pendingEndings ?? [])
+      .map(({ ending, at }) => {
+        const { id, method, outcome } = ending!.ended;
+        return { id, method, outcome, startedAt: ending!.startedAt ?? at };
+      })
+      .filter(({ id }) => !this.cancelled.has(id) && id !== this.#run.ended?.id);
+  }
+
+  /** Failed work has limits of its own, which stop only its generators. */
+  #checkFailed(method: string): void {
+    const failed = this.#failed();
     const length = failed.reduce((sum, { args }) => sum + args.length, 0);
     if (failed.length < MAX_FAILED && length < MAX_FAILED_LENGTH) return;
     const last = failed.findLast((work) => work.method === method);
@@ -118,7 +141,7 @@ export class WorkDraft {
   }
 }
 
-function infoOf(work: Work): BackgroundWork {
-  const [{ id, method, startedAt }, error] = [work, errorOfWork(work)];
+function infoOf(work: Work | BackgroundWork): BackgroundWork {
+  const [{ id, method, startedAt }, error] = [work, "attempts" in work ? errorOfWork(work) : undefined];
   return error === undefined ? { id, method, startedAt } : { id, method, startedAt, error };
 }

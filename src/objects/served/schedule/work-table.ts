@@ -14,6 +14,8 @@ export interface Work {
   readonly onBehalfOf?: string | undefined;
   /** Milliseconds since 1970. */
   readonly startedAt: number;
+  /** The work that its starting call has cancelled, for whose endings it waits. */
+  readonly after?: readonly string[] | undefined;
   /** How often it has begun to run. */
   readonly attempts: number;
   readonly failure?: WorkFailure | undefined;

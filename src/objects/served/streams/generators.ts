@@ -1,5 +1,6 @@
 /** The generators that run on one object and may write, and how they share it with its calls (SPEC.md). */
-import { isAsync, methodOf, type ObjectHost, type Task } from "../owner/tasks.ts";
+import type { Stepping } from "../owner/order.ts";
+import { methodOf, type ObjectHost, type Task } from "../owner/tasks.ts";
 
 /** How far behind a waiting method a call is looked for that can run before it. */
 const MAX_OVERTAKEN = 256;
@@ -12,7 +13,7 @@ export interface Writer {
   interrupt(why: string): void;
 }
 
-export class Generators {
+export class Generators implements Stepping {
   readonly all = new Set<Writer>();
   /** Those on their way to a `yield`, whose code can run at any moment. */
   readonly stepping = new Set<Writer>();
@@ -41,25 +42,30 @@ export class Generators {
     for (const source of this.all) source.interrupt(why);
   }
 
-  /** The index of the task to start, or -1. While a method waits for the steps, other callers may pass it. */
-  nextToRun(waiting: readonly Task[]): number {
-    if (this.reads.size > 0) return -1;
-    if (!this.delayMethods || !this.#mayAwait(waiting[0]!)) return 0;
+  delays(task: Task): boolean {
+    return this.reads.size > 0 || (this.delayMethods && this.#mayAwait(task));
+  }
+
+  /** While a method waits for the steps, the synchronous calls of other callers pass it, and so do the steps' reads. */
+  passing(waiting: readonly Task[]): Task | undefined {
+    if (this.reads.size > 0) return undefined;
     const read = waiting.findIndex((task) => task.kind === "step" && task.readsTables === true);
     const held = new Set<string>();
-    const call = waiting
-      .slice(0, read < 0 ? MAX_OVERTAKEN : Math.min(read, MAX_OVERTAKEN))
-      .findIndex((task) => {
-        if (task.kind !== "call") return false;
-        const passes = !held.has(task.origin) && !this.#mayAwait(task);
-        held.add(task.origin);
-        return passes;
-      });
-    return call < 0 ? read : call;
+    const call = waiting.slice(0, read < 0 ? MAX_OVERTAKEN : Math.min(read, MAX_OVERTAKEN)).find((task) => {
+      if (task.kind !== "call") return false;
+      const passes = !held.has(task.origin) && !this.#mayAwait(task);
+      held.add(task.origin);
+      return passes;
+    });
+    return call ?? waiting[read];
   }
 
   #mayAwait(task: Task): boolean {
-    const method = methodOf(task);
-    return this.#host.awaitingMethods.has(method) || isAsync(this.#host, method);
+    if (task.kind !== "call" && task.kind !== "timer" && task.kind !== "socket") return false;
+    const [method, { definition, awaitingMethods }] = [methodOf(task), this.#host];
+    return (
+      awaitingMethods.has(method) ||
+      (definition.has(method) && definition.functionOf(method).constructor.name === "AsyncFunction")
+    );
   }
 }

@@ -10,7 +10,6 @@ export const NO_ARGUMENTS = "[]";
 /** The time of an ending whose work has not ended. It still fits into its part of the index of due objects. */
 export const NEVER: number = 2 ** 47;
 const FEW = 4;
-const NONE: readonly never[] = [];
 
 /** What a method of the option `endings` learns of its background work. */
 export interface EndedWork {
@@ -31,6 +30,8 @@ export interface Timer extends Alarm {
   /** The signature of the method in the class that set the timer, if it has arguments. */
   readonly signature?: string | undefined;
   readonly schedule?: Recurrence;
+  /** The end of the method that has set it, if its time had passed by then. */
+  readonly setAt?: number | undefined;
   /** The id of the refused message whose `onRefused` this runs. Such a timer is not the user's. */
   readonly refused?: number;
   /** The background work whose ending this runs, and who started it. Such a timer is not the user's either. */
@@ -38,6 +39,8 @@ export interface Timer extends Alarm {
     readonly ended: EndedWork;
     readonly caller: string | undefined;
     readonly onBehalfOf: string | undefined;
+    /** That of the work. Servers up to 1.4.0 do not store it. */
+    readonly startedAt?: number;
   };
   /** It is not stored, and only begins the background work with its id. */
   readonly isWork?: true;
@@ -48,6 +51,18 @@ export const timerOfRefused = (id: number): string => `\0${id}`;
 
 export const isOfUser = ({ refused, ending }: Omit<Timer, "id">): boolean =>
   (refused ?? ending) === undefined;
+
+/** The name of the timer that runs the ending of this work. */
+export const timerOfEnding = (work: string): string => `\0${work}`;
+
+/** A timer is due no earlier than the end of the method that set it, so a call that came meanwhile can cancel it. */
+export const dueAt = ({ at, setAt = at }: Timer): number => Math.max(at, setAt);
+
+/** The order in which timers run. */
+export const compareTimers = (one: Timer, other: Timer): number =>
+  dueAt(one) - dueAt(other) ||
+  Number(one.ending === undefined) - Number(other.ending === undefined) ||
+  one.at - other.at;
 
 export class TimerTable {
   alarm: Alarm | null;
@@ -93,14 +108,6 @@ export class TimerTable {
   /** The endings whose work has ended. */
   get pendingEndings(): Timer[] {
     return this.endings.filter(({ at }) => at !== NEVER);
-  }
-
-  /** The earliest of the pending endings that pass the test. */
-  nextEnding(test: (ending: Timer) => boolean): Timer | null {
-    let next: Timer | null = null;
-    for (const timer of this.#endings ?? NONE)
-      if (timer.at !== NEVER && test(timer)) next = earlier(next, timer);
-    return next;
   }
 
   /** The earliest but for those with these ids. */
@@ -161,4 +168,4 @@ export class TimerTable {
 }
 
 const earlier = (first: Timer | null, second: Timer): Timer =>
-  first !== null && first.at <= second.at ? first : second;
+  first !== null && compareTimers(first, second) <= 0 ? first : second;

@@ -24,6 +24,8 @@ const NAMES_LAST_MS = 1_500;
 const LEDGER = "ledger";
 /** The ledger of the endings. */
 const ENDINGS = "endings";
+/** That of the endings of objects that are erased while their work runs. */
+const ERASURES = "erasures";
 /** All work has ended within this time after the last fault and call. */
 const END_LIMIT_MS = 40_000;
 
@@ -55,12 +57,16 @@ class Writer extends Journal {
   }
 
   cancelAndAppend(id: number): number {
-    if (this.last !== null && servedContext().cancel(this.last[1])) this._report(this.last[0], null);
+    const [call, work] = this.last ?? [-1, ""];
+    if (servedContext().cancel(work)) {
+      if (!this.outcomes.has(call)) this._report(call, null);
+      this.outcomes.set(call, "cancelled");
+    } else if (this.outcomes.get(call) === "returned") this.outcomes.set(call, "missed by cancel");
     return this.append(id);
   }
 
-  tick(): void {
-    servedContext().start("_tick");
+  tick(id: number): void {
+    servedContext().start("_tick", id);
   }
 
   erase(): void {
@@ -97,6 +103,11 @@ class Writer extends Journal {
     this.drafts.delete(id);
   }
 
+  _onTicked(id: number): void {
+    const { db, name, send } = servedContext<Db>();
+    send(db.sim, ERASURES).note(name, id, null);
+  }
+
   /** Only work that goes on after its ending leaves one. */
   leftDrafts(): number {
     return this.drafts.size;
@@ -113,7 +124,7 @@ class Writer extends Journal {
     if (!signal.aborted) this._report(id, this.drafts.get(id)!);
   }
 
-  async *_tick(): AsyncGenerator<void> {
+  async *_tick(_id: number): AsyncGenerator<void> {
     // Its caller may die before it erases the object.
     for (let ticks = 0; ticks < 20; ticks++) {
       await sleep(below(100));
@@ -136,7 +147,7 @@ class NextWriter extends Writer {
 
 export function backgroundWork(options: SimulationOptions): ObjectWorkload<Keyspaces> {
   const choice = checkedChoice(options) as { readonly replication: "raft" };
-  const endings = { _write: "_onWritten" };
+  const endings = { _write: "_onWritten", _tick: "_onTicked" };
   const older: Keyspaces = { sim: served(Writer, { ...choice, endings }) };
   const newer: Keyspaces = {
     sim: served(NextWriter, { ...choice, endings: { ...endings, _writeAnew: "_onWritten" } }),
@@ -156,14 +167,14 @@ export function backgroundWork(options: SimulationOptions): ObjectWorkload<Keysp
         }
       };
       for (let i = 1; i <= SERVERS; i++) spawn(`server ${i}`, serve, { keyspaces: i === 1 ? older : newer });
-      const erased: string[] = [];
+      const erased: number[] = [];
       const callers = Array.from({ length: options.clients }, (_, i) =>
         run(`caller ${i + 1}`, async (db, incarnation) => {
           const calls: Promise<void>[] = [];
           for (; !isHealed(); await sleep(below(300)))
             calls.push(
               below(10) === 0
-                ? startAndErase(db, `erased ${recorder.nextId()}`, erased)
+                ? startAndErase(db, recorder.nextId(), erased)
                 : callOne(db, recorder, `caller ${i + 1}.${incarnation}`),
             );
           await Promise.all(calls);
@@ -173,10 +184,7 @@ export function backgroundWork(options: SimulationOptions): ObjectWorkload<Keysp
         while (!isHealed()) await view(db, recorder);
       });
       await Promise.all([...callers, viewer]);
-      await recordEnd(simulation, recorder);
-      for (const name of erased)
-        if ((await simulation.db.sim.get(name).call.traces()) > 0)
-          recorder.refuse(name, "background work has outlasted an erasure");
+      await recordEnd(simulation, recorder, erased);
     },
   };
 }
@@ -192,13 +200,13 @@ function callOne({ sim }: Db, recorder: Recorder, session: string): Promise<void
   });
 }
 
-async function startAndErase({ sim }: Db, name: string, erased: string[]): Promise<void> {
-  const { call } = sim.get(name);
+async function startAndErase({ sim }: Db, id: number, erased: number[]): Promise<void> {
+  const { name, call } = sim.get(`erased ${id}`);
   try {
-    await call.tick();
+    await call.tick(id);
     await sleep(below(500));
-    await call.erase();
-    erased.push(name);
+    await (id % 2 === 0 ? call.erase() : sim.delete(name));
+    erased.push(id);
   } catch (error) {
     throwUnlessOfKvorum(error);
   }
@@ -216,7 +224,11 @@ async function view({ sim }: Db, recorder: Recorder): Promise<void> {
   follower.close();
 }
 
-async function recordEnd({ db }: Simulation<Keyspaces>, recorder: Recorder): Promise<void> {
+async function recordEnd(
+  { db }: Simulation<Keyspaces>,
+  recorder: Recorder,
+  erased: readonly number[],
+): Promise<void> {
   await recorder.demandAppend("writer last", (id) => db.sim.get("writer last").call.append(id));
   const deadline = Date.now() + END_LIMIT_MS;
   const linesOf = async (ids: readonly unknown[], ledger = LEDGER): Promise<readonly Line[]> => {
@@ -242,6 +254,13 @@ async function recordEnd({ db }: Simulation<Keyspaces>, recorder: Recorder): Pro
   const endings = await linesOf(lists.flat(), ENDINGS);
   for (const [key, , outcome] of endings)
     if (outcome !== null) recorder.refuse(key, `an ending was wrongly told "${outcome}"`);
+  const erasures = await linesOf(erased, ERASURES);
+  for (const id of erased) {
+    const [name, count] = [`erased ${id}`, erasures.filter((line) => line[1] === id).length];
+    if (count !== 1) recorder.refuse(name, `erased work has had ${count} endings`);
+    if ((await db.sim.get(name).call.traces()) > 0)
+      recorder.refuse(name, "background work has outlasted an erasure");
+  }
   for (const [at, key] of keys.entries()) {
     recorder.see({ session: "test", f: "final", key }, lists[at]!);
     const ended = lines.flatMap(([object, id]) => (object === key ? id : []));

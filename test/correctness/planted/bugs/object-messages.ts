@@ -53,9 +53,17 @@ export const OBJECT_MESSAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "cancelled-work-has-no-ending",
     breaks: "The ending of cancelled background work does not become due.",
-    file: "owner/schedule-runner.ts",
-    find: `endWork(this.host, this.#loaded.needSchedule(), id, { outcome: "cancelled" });`,
-    replace: `this.#loaded.needSchedule().work.remove(id);`,
+    file: "schedule/endings.ts",
+    find: `else endWork(host, schedule, id, { outcome: "cancelled" });`,
+    replace: `else schedule.work.remove(id);`,
+    scenarios: ["background-work"],
+  },
+  {
+    name: "erasure-drops-endings",
+    breaks: "Erasing an object removes its background work without the endings.",
+    file: "owner/erasure.ts",
+    find: `if (schedule === null) return [];`,
+    replace: `if (schedule !== undefined) return [];`,
     scenarios: ["background-work"],
   },
   {

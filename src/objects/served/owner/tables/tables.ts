@@ -18,7 +18,7 @@ import type { Task } from "../tasks.ts";
 import { predictKeys } from "./prefetch.ts";
 
 interface QueuedObject extends UpkeptObject {
-  readonly queue: { readonly waiting: readonly Task[] };
+  readonly queue: { readonly length: number; readonly calls: readonly Task[] };
   readonly runner: { readonly running: { readonly task: Task } | null };
 }
 
@@ -60,8 +60,8 @@ export class ObjectTables {
     this.waits = new IndexWaits(object.host.caller.driver.clock.now());
     this.released = loaded.state.graph.audit && new ReleasedRows();
     this.revisions = new Revisions(activation, {
-      isEmpty: () => object.queue.waiting.length === 0,
-      predictKeys: (keys) => predictKeys(object.runner.running?.task, object.queue.waiting, keys),
+      isEmpty: () => object.queue.length === 0,
+      predictKeys: (keys) => predictKeys(object.runner.running?.task, object.queue.calls, keys),
     });
     this.upkeep = new TableMaintenance(activation, this.revisions, declared, triggers);
     this.#loaded = loaded;
