@@ -241,8 +241,8 @@ test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count }) 
       await sleep(below(2500));
       const lateBy = Date.now() - deadline;
       const isAccepted = await table.accept();
-      if (Math.abs(lateBy) > CLOCK_ERROR_MS)
-        expect(isAccepted, `an offer after ${lateBy} ms`).toBe(lateBy < 0);
+      const allowed = Math.abs(lateBy) > CLOCK_ERROR_MS ? [lateBy < 0] : [true, false];
+      expect(allowed, `an offer after ${lateBy} ms`).toContain(isAccepted);
       await sleep(below(2000));
       await (id % 4 < 2 ? table.leave() : db.tables.delete(`${id}`));
     }
