@@ -16,20 +16,32 @@ function sortableNumber(value: number): string {
   return (value < 0 ? BigInt.asUintN(64, ~bits) : bits | (1n << 63n)).toString(16).padStart(16, "0");
 }
 
-function sortableString(value: string): string {
+function sortableString(value: string, isExact: boolean): string {
   const escaped = (text: string): string => text.replaceAll("\x01", "\x01\x02").replaceAll("\0", "\x01\x01");
   if (value.length <= MAX_INDEXED_LENGTH && !LONE_SURROGATE.test(value)) return escaped(value);
   const start = value.slice(0, MAX_INDEXED_LENGTH).replaceAll(/\p{Surrogate}/gu, "\uFFFD");
-  return `${escaped(start)}\x01\x03${murmur128(bytesOfText(JSON.stringify(value)), 0).join()}`;
+  return `${escaped(start)}\x01\x03${isExact ? escaped(value) : murmur128(bytesOfText(JSON.stringify(value)), 0).join()}`;
 }
 
-/** A text without NUL that sorts as the value does. Undefined for a value that is not indexed. */
-export function sortable(value: unknown): string | undefined {
+// oxlint-disable-next-line no-control-regex -- They are the escapes of `sortableString`.
+const TIE = /^[^:]*:s(?:[^\0\x01]|\x01[\x01\x02])*\x01\x03(?=.)/s;
+
+/** For an entry or a bound of a long string: the entries of all long strings with the same beginning. */
+export function tieOf(entry: string): Span | undefined {
+  const from = entry.includes("\x01\x03") ? TIE.exec(entry)?.[0] : undefined;
+  return from === undefined ? undefined : { from, to: `${from.slice(0, -1)}\x04` };
+}
+
+/**
+ * A text without NUL that sorts as the value does. Undefined for a value that is not indexed. The form that is stored
+ * sorts long strings only by their beginning. The one that `isExact` differs from it only within their tie.
+ */
+export function sortable(value: unknown, isExact = false): string | undefined {
   if (value === null) return "0";
   if (typeof value === "boolean") return `b${Number(value)}`;
   if (typeof value === "number") return `n${sortableNumber(value)}`;
   if (typeof value === "bigint") return `n${sortableNumber(Number(value))}${value}`;
-  if (typeof value === "string") return `s${sortableString(value)}`;
+  if (typeof value === "string") return `s${sortableString(value, isExact)}`;
   return value instanceof Date ? `d${sortableNumber(value.getTime())}` : undefined;
 }
 

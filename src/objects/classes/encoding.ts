@@ -51,12 +51,9 @@ export const encodeResult = (result: unknown, maxBytes: number, classes = NO_CLA
 export const classesWithToJson = (result: string): string[] =>
   Array.from(result.matchAll(/\{"\$map":\{"class":"([^"]+)","toJSON":true,/g), (match) => match[1]!);
 
-/** Encodes a value of any size, with `copies` in the place of their originals. Throws a definite `invalid-value`. */
-export const encodeValue = (
-  value: unknown,
-  classes = NO_CLASSES,
-  copies?: ReadonlyMap<unknown, unknown>,
-): string => encode(value, "result", Infinity, classes, [], false, copies);
+/** Encodes a value of any size. Throws a definite `invalid-value`. */
+export const encodeValue = (value: unknown, classes = NO_CLASSES): string =>
+  encode(value, "result", Infinity, classes, []);
 
 /**
  * Decodes arguments or a result. Without `classes`, instances become plain objects. Throws a definite
@@ -117,7 +114,6 @@ function encode(
   classes: ValueClasses,
   path: PropertyKey[] = [what],
   marksToJson = false,
-  copies?: ReadonlyMap<unknown, unknown>,
 ): string {
   const ancestors: object[] = [];
   /** A lower bound of the length, which stops the work on a huge value early. */
@@ -144,7 +140,7 @@ function encode(
     if (ancestors.includes(value)) throw unstorable("This value contains itself.", path);
     if (ancestors.length >= MAX_DEPTH) throw tooDeep(path);
     ancestors.push(value);
-    const text = writeObject(copies?.get(value) ?? value);
+    const text = writeObject(value);
     ancestors.pop();
     return text;
   };

@@ -87,6 +87,7 @@ export class GeneratorRun {
       this.#scope.failure = builtIns.restore() ?? this.#scope.failure;
       this.#graph.stepping?.delete(this.#scope);
       this.#proxies?.checkUnchanged();
+      if (this.#pin !== null && !this.#graph.isOpen) this.#scope.failure ??= this.#graph.auditIdle();
       if (this.#scope.failure !== undefined) throw this.#scope.failure;
       return { isLast: done, text: encodeResult(value, definition.maxResultBytes, definition.classes) };
     };
@@ -133,12 +134,8 @@ export class GeneratorRun {
     if (this.#pin !== null) this.#graph.release(this.#pin);
     // Its caller has been told why it ended. An error now is most likely one of those refused writes.
     const ended = withinAsync(scope, async () => this.#generator?.return(undefined)).catch(() => undefined);
-    const { audit } = this.#graph;
-    if (audit === null) return;
-    const onEnded = audit.onAborted(this.#mirrors.reached);
-    void ended.finally(() => {
-      onEnded();
-      audit.addOriginals(this.#originals.copies);
-    });
+    const onEnded = this.#graph.audit?.onAborted(this.#mirrors.reached);
+    if (onEnded !== undefined) void ended.finally(onEnded);
+    this.#graph.letGoOriginals(this.#originals.copies, scope);
   }
 }

@@ -7,8 +7,8 @@ import { BuiltInsWatch } from "../state/calls/built-ins.ts";
 import { type CallContext, timelessContext } from "../state/calls/call-context.ts";
 import { contained, logFailure } from "../state/calls/floating.ts";
 import { readOnlyError } from "../state/calls/outside-writes.ts";
-import { isInMethodBody, type Scope, scopes, within, withinAsync } from "../state/calls/scope.ts";
-import { attach, construct, type Fields, graphOf } from "../state/construct.ts";
+import { type Scope, scopes, within, withinAsync } from "../state/calls/scope.ts";
+import { attach, construct, type Fields, graphOf, letGoInitial } from "../state/construct.ts";
 import { guarded } from "../state/determinism/guard.ts";
 import { refusal } from "../state/errors.ts";
 import { type Changed, Graph } from "../state/graph.ts";
@@ -49,7 +49,9 @@ export class ObjectState<T extends object = object> {
 
   /** Runs the constructor. Throws its error, or a refusal of its fields. */
   static create<T extends object>(definition: Definition<T>, name: string): ObjectState<T> {
-    const graph = graphOf(definition, construct(definition, timelessContext(name)));
+    const initial = construct(definition, timelessContext(name));
+    const graph = graphOf(definition, initial);
+    letGoInitial(graph, initial);
     if (definition.isReplicated)
       scopes().witness?.()?.onEffect(definition, name, graph.digest, `new ${definition.name}()`);
     return new ObjectState(definition, name, graph, definition.version);
@@ -314,13 +316,8 @@ export class ObjectState<T extends object = object> {
     const scope: Scope = { context, ended: false, state: graph, isReadOnly: true };
     const pin = graph.pin();
     try {
-      let hasWritten: (() => boolean) | undefined;
-      const proxies = new PinnedProxies(pin, (name) => {
-        if (isInMethodBody()) hasWritten ??= graph.links?.watchReader(name);
-      });
+      const proxies = new PinnedProxies(pin);
       let value = this.#start(scope, proxies.proxyOf(graph.root.proxy) as object, method, args);
-      // Only up to the first await: a later change may be another call's.
-      if (hasWritten?.() === true) scope.failure ??= readOnlyError();
       if (isThenable(value)) value = await bounded(value);
       proxies.checkUnchanged();
       if (!graph.isOpen) scope.failure = graph.auditIdle() ?? scope.failure;
@@ -370,6 +367,7 @@ export class ObjectState<T extends object = object> {
       warnOfRename(definition, this.#name, removed, this.missingFields);
     }
     attach(this.#graph, initial);
+    letGoInitial(this.#graph, initial);
     return this;
   }
 

@@ -54,11 +54,11 @@ type Indexed<Row, Field> = Row extends unknown
 
 /**
  * Rows by key, in the order of their keys. Writes commit with their call, and reads see them at once. As in a `Map`,
- * changing an object that the call has read or stored changes its row, unless the table has `copy`.
+ * changing an object that the call has read or stored changes its row. When the call ends, that object is frozen.
  */
 export interface Table<Row> extends TableRows<Row> {
   /**
-   * Stores the row under a new key, which follows all earlier ones. Copies what belongs to a field or another row.
+   * Stores the row under a new key, which follows all earlier ones.
    * Keys come again after a restore, so use `set` with a random id for a key that other systems keep.
    */
   add(row: Row): string;
@@ -90,18 +90,12 @@ export interface TableOptions<Row> {
    * `old` is the last `row` that it got, even if a migration has changed it since. A fourth parameter gets its version.
    */
   readonly onChange?: `_${string}`;
-  /**
-   * Whether `add` and `set` store a copy, so that changing the object afterwards leaves the row as it is. Changes to a
-   * row that was read are stored either way. Default: false.
-   */
-  readonly copy?: boolean;
 }
 
 export interface TableDeclaration {
   readonly by: readonly string[];
   readonly migrations: Migrations | undefined;
   readonly onChange: string | undefined;
-  readonly copy?: boolean | undefined;
 }
 
 /** What the context of a served call has. */
@@ -181,16 +175,17 @@ function opened(field: TableField): Table<unknown> {
 
 /** Declares a table as a field of a served class: `messages = table<Message>({ by: ["author"] })`. */
 export function table<Row>(options: TableOptions<Row> = {}): Table<Row> {
+  if ((options as { copy?: unknown } | null)?.copy === true)
+    throw badRequest(
+      "A table has no option copy. Where an object changes after add or set, store plainCopy(row).",
+    );
   checkOptions(options, {
     by: "index indexes indices",
     migrations: "migration upgrade steps",
     migrate: "",
     onChange: "trigger triggers onWrite",
-    copy: "clone copies",
   });
-  const { by = [], onChange, copy } = options;
-  if (copy !== undefined && typeof copy !== "boolean")
-    throw badRequest("The copy of a table is true or false.");
+  const { by = [], onChange } = options;
   if (!Array.isArray(by) || !by.every((field) => typeof field === "string"))
     throw badRequest(`by lists the fields to index, as in table({ by: ["author"] }).`);
   const migrations = migrationsOf(options);
@@ -198,7 +193,7 @@ export function table<Row>(options: TableOptions<Row> = {}): Table<Row> {
     throw badRequest(
       `onChange names a method that begins with _, so that no caller can call it: "_onMessage".`,
     );
-  return new TableField({ by: [...new Set(by)], migrations, onChange, copy }) as unknown as Table<Row>;
+  return new TableField({ by: [...new Set(by)], migrations, onChange }) as unknown as Table<Row>;
 }
 
 /** Throws `bad-request` unless the steps of each table fit the version and the steps of its class. */

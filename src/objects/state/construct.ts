@@ -102,8 +102,7 @@ export function construct(recipe: Recipe, context: CallContext): Initial {
 
 /** Gives the state its transient fields. Closures in them have the constructor's `this`, which now leads to it. */
 export function attach(graph: Graph, { instance, fields, transient, listsTransient }: Initial): void {
-  graph.audit?.addOriginals(counterparts(fields, graph.root));
-  if (transient.size === 0) return graph.audit?.addOriginals(new Map([[instance, graph.root]]));
+  if (transient.size === 0) return;
   const { proxy } = graph.root;
   graph.transient = transient;
   for (const name of Object.keys(instance)) Reflect.deleteProperty(instance, name);
@@ -124,6 +123,12 @@ export function attach(graph: Graph, { instance, fields, transient, listsTransie
     });
   markShared(instance);
   graph.links = new TransientLinks(graph.root, transient, fields);
+}
+
+/** Not for a trial instance: a program may set up its modules' values after it has declared the class. */
+export function letGoInitial(graph: Graph, { instance, fields, transient }: Initial): void {
+  graph.letGoOriginals(counterparts(fields, graph.root), null);
+  if (transient.size === 0) graph.letGoOriginals(new Map([[instance, graph.root]]), null);
 }
 
 /** `migrated` fields take the place of initial ones. */

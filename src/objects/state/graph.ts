@@ -9,7 +9,8 @@ import { ALL_KEYS, Overlap } from "./calls/overlap.ts";
 import { currentScope, resumedBy, type Scope } from "./calls/scope.ts";
 import { reportErasedWrite, reportOutdatedCache } from "./calls/warnings.ts";
 import { Audit, wantsAudits } from "./originals/audit.ts";
-import type { Copies } from "./originals/relinking.ts";
+import { freeze } from "./originals/frozen.ts";
+import { type Copies, isShared } from "./originals/relinking.ts";
 import type { TransientLinks } from "./originals/transient.ts";
 import { addsData, perform, undo } from "./parts/changes.ts";
 import { Mirrors, type NativeWrites, recordMirror, resetMirror } from "./parts/mirrors.ts";
@@ -53,7 +54,8 @@ const COALESCE_FROM = 32;
 
 export class Graph implements Tracker, WrittenState {
   readonly layout: Layout;
-  readonly audit: Audit | null;
+  /** In production, null until a served state meets a typed array. */
+  audit: Audit | null;
   readonly root: Part;
   /** The fields that have been given initial values. */
   fields: readonly string[];
@@ -99,7 +101,7 @@ export class Graph implements Tracker, WrittenState {
 
   constructor(layout: Layout, fields: readonly string[]) {
     this.layout = layout;
-    this.audit = layout.allowsAudits && wantsAudits() ? new Audit(layout.isReplicated) : null;
+    this.audit = layout.allowsAudits && wantsAudits() ? new Audit(layout.isReplicated, true) : null;
     this.fields = fields;
     this.root = newRoot(this, layout.Class.prototype);
     this.size = HEADER_BYTES + bytesOfNames(fields) + partBytes(this.root);
@@ -128,6 +130,31 @@ export class Graph implements Tracker, WrittenState {
   /** Whether the running call has written, also past a proxy. */
   get hasChanges(): boolean {
     return this.#changes.length > 0 || (this.#touched?.written().length ?? 0) > 0;
+  }
+
+  addMirror(part: Part): void {
+    if (this.audit?.isThorough === true) this.audit.addMirror(part);
+    else if (part.kind === "bytes" && !this.layout.isReplicated) this.#auditOfBytes.addMirror(part);
+  }
+
+  get #auditOfBytes(): Audit {
+    return (this.audit ??= new Audit(false, false));
+  }
+
+  /** Nothing would store a later change of these objects, so it has to fail (T9), unless they still have a run. */
+  letGo(objects: Iterable<object>, isHeld?: (object: object) => boolean): void {
+    for (const object of objects) {
+      if (partOf(object) !== undefined || isShared(object) || isHeld?.(object) === true) continue;
+      if (ArrayBuffer.isView(object)) this.#auditOfBytes.addBytes(object);
+      else freeze(object);
+    }
+  }
+
+  /** The code that has stored these originals has ended. */
+  letGoOriginals(copies: Copies, scope: Scope | null): void {
+    // Whether a replicated call succeeds must not depend on what its process has run before.
+    if (this.layout.isReplicated) this.audit?.addOriginals(copies);
+    else this.letGo(copies.keys(), scope?.context.holdsAsRow);
   }
 
   /** Lets the code of this scope write, until `commit` or `rollBack`. */
@@ -316,7 +343,7 @@ export class Graph implements Tracker, WrittenState {
 
   /** Returns the refusal of what has been written, although nothing is to be stored. */
   auditIdle(): KvorumError | undefined {
-    this.audit?.compareMirrors(null, this.#mirrorsOfOthers());
+    this.audit?.compareMirrors(null, () => this.#mirrorsOfOthers());
     this.audit?.compareOriginals();
     return this.audit?.takeRefusal(this.root);
   }
@@ -340,7 +367,7 @@ export class Graph implements Tracker, WrittenState {
   commit(addedFields?: readonly string[]): Committed {
     if (this.#touched !== null && oldRules() === "calls") return this.#commitOldCall(this.#touched.written());
     this.isCatchingUp = true;
-    this.#auditOfCall?.compareMirrors(this.#touched, this.#mirrorsOfOthers());
+    this.#auditOfCall?.compareMirrors(this.#touched, () => this.#mirrorsOfOthers());
     this.#touched?.written().forEach(recordMirror);
     if (this.#changes.length === 0) this.#checkUntracked();
     const committed = this.#changes.length === 0 ? UNCHANGED : this.#commitChanges(addedFields);
@@ -442,7 +469,7 @@ export class Graph implements Tracker, WrittenState {
     const changed = this.#accept(patch, adoption.parts.length, counts, addedFields);
     // A generator may go on changing its originals.
     const copies = adoption.copies && (this.overlap?.handOver(adoption.copies) ?? adoption.copies);
-    if (generator === undefined) this.audit?.addOriginals(copies);
+    if (copies && this.#scope !== null && generator === undefined) this.letGoOriginals(copies, this.#scope);
     if (this.links === null) return changed;
     // A constructor, or an earlier step of a generator, may have reached any field.
     if (addedFields !== undefined || generator !== undefined || this.overlap !== null) this.links.useAll();

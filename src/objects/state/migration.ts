@@ -12,6 +12,7 @@ import {
   type Recipe,
   runOutsideCalls,
   storedFields,
+  letGoInitial,
 } from "./construct.ts";
 import { refusal } from "./errors.ts";
 import { Graph } from "./graph.ts";
@@ -163,5 +164,6 @@ function* graphInSteps(recipe: Recipe, initial: Initial, fields: Fields, digest:
   graph.nextId += adoption.parts.length;
   graph.digest = digest;
   attach(graph, initial);
+  letGoInitial(graph, initial);
   return graph;
 }

@@ -1,7 +1,7 @@
 /** Answers a call of a computed method with a kept result, or runs the method and notes what it reads (SPEC.md). */
 import { inSameContext } from "../../../client/process/contexts.ts";
 import { asyncHooks, type AsyncStorage } from "../../../client/process/modules.ts";
-import { andThen, type ComputedCall, type Encoded } from "../../classes/computed.ts";
+import { andThen, type ComputedCall, type Encoded, encodeComputed } from "../../classes/computed.ts";
 import { encodeValue } from "../../classes/encoding.ts";
 import { currentScope, type Scope, withinAsync } from "../../state/calls/scope.ts";
 import { reportNotKept } from "../../state/calls/warnings.ts";
@@ -49,7 +49,7 @@ export function compute(run: CallingRun, call: ComputedCall): Encoded | null {
   const computation = { scope, reads: scope.computation?.reads ?? null, readSoFar: { rows: 0, bytes: 0 } };
   inCaller ??= new (asyncHooks()!.AsyncLocalStorage)<typeof computation>();
   const returned = inCaller.run(computation, () => call.body.apply(call.instance, call.args));
-  return andThen(returned, (value) => encodeValue(value, classes));
+  return andThen(returned, (value) => encodeComputed(value, classes, call.instance));
 }
 
 const isScalar = (value: unknown): boolean => Object(value) !== value && typeof value !== "symbol";
@@ -163,7 +163,7 @@ class Lookup {
     const own = { isReadOnly: true, computation, onUntracked: this.#onUntracked };
     const scope: ComputedScope = Object.assign(Object.create(this.#scope) as Scope, own);
     const keep = (value: unknown, isAsync: boolean): string => {
-      const text = encodeValue(value, graph.classes);
+      const text = encodeComputed(value, graph.classes, proxies.proxyOf(graph.root.proxy) as object);
       proxies.checkUnchanged();
       const hasRead = reads.rows?.hasFailed !== true && !scope.ended && pin.users > 0;
       if (hasRead && this.#isKeepable && text !== (this.#expired?.text ?? text)) unsteady.add(name);

@@ -106,9 +106,9 @@ export class TaskRunner {
         if (hasAwaited && task.kind === "timer") this.#object.paceCommit();
         if (activation.background === null) this.finish(task, run, activation, outcome);
         else activation.background.endCall(() => this.finish(task, run, activation, outcome));
-      } else if (!outcome.ok) {
-        run.tableDraft?.release(true);
-        activation.background?.endCall(() => outcome);
+      } else {
+        run.tableDraft?.release(!outcome.ok);
+        if (!outcome.ok) activation.background?.endCall(() => outcome);
       }
       if (hasAwaited) queueMicrotask(() => this.#object.resume());
     };

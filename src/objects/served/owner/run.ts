@@ -212,6 +212,10 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     return (this.messageDraft ??= new MessageDraft(this, this.#schedule, this.host.backend.caller.handles));
   }
 
+  get holdsAsRow(): ((object: object) => boolean) | undefined {
+    return this.tableDraft?.tables.holds;
+  }
+
   openTable(name: string): Table<unknown> {
     return new OpenTable(this.tableDraft!, name, currentComputation());
   }

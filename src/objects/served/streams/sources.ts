@@ -150,17 +150,12 @@ export class WritingSource implements Source, Writer {
     run.renew(this.object.host.time());
     try {
       const step = await generator.step(cancels, this.inSpan);
-      run.tableDraft?.objects.checkDropped(step.isLast);
       if (step.isLast) {
         run.hasEnded = true;
         this.hasEffects ||= run.erases;
       }
       return step;
-    } catch (thrown) {
-      run.tableDraft?.objects.explain(thrown);
-      throw thrown;
     } finally {
-      run.tableDraft?.objects.compareAll();
       const callEnded = this.callEnded();
       if (callEnded !== null) await callEnded;
       // Also without a write: it may have changed a byte array, or an object that the state has copied.
@@ -219,7 +214,6 @@ export class WritingSource implements Source, Writer {
         return new Promise((resolve) => this.object.host.caller.driver.defer(resolve));
       },
       commitOpen: (isThorough) => {
-        if (isThorough) draft.objects.compareAll();
         if (isThorough) generators.commitOpen();
         else generators.writer?.commit();
         if (this.hasEnded) throw interrupted(this.#call.method, "it has ended");

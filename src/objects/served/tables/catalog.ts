@@ -12,6 +12,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import { refusal } from "../../state/errors.ts";
+import { objectsIn } from "../../state/originals/frozen.ts";
 import { stepsFor } from "../../state/steps.ts";
 import { utf8Length } from "../../state/values/storable.ts";
 import type { Backend } from "../base/backend.ts";
@@ -19,6 +20,7 @@ import { badRequest, entriesOf } from "./order.ts";
 import { rowClasses } from "./row-classes.ts";
 
 export const MAX_ROW_BYTES = 256 * 1024;
+const COLLECTION = /"\$(map|set)":\[/;
 const KEY_DIGITS = 12;
 const ADDED_KEY = /^0\d{11}$/;
 
@@ -115,14 +117,15 @@ export function dropTables(stored: StoredTables, dropped: readonly StoredTable[]
   return stored;
 }
 
-export function encodeRow(
-  { definition, directory }: Backend,
-  name: string,
-  row: unknown,
-  copies?: ReadonlyMap<unknown, unknown>,
-): string {
+export function encodeRow({ definition, directory }: Backend, name: string, row: unknown): string {
   if (row === undefined) throw badRequest(`A row of ${name} cannot be undefined. Use delete(key).`);
-  const text = rowText(definition.version, encodeValue(row, rowClasses(definition.classes), copies));
+  const text = rowText(definition.version, encodeValue(row, rowClasses(definition.classes)));
+  if (COLLECTION.test(text))
+    for (const object of objectsIn(row))
+      if ((object instanceof Map || object instanceof Set) && Object.keys(object).length > 0)
+        throw badRequest(
+          `A row of ${name} has a Map or a Set with a property, which cannot be stored. Use its methods.`,
+        );
   const limit = Math.min(MAX_ROW_BYTES, directory.maxValueBytes);
   if (3 * text.length <= limit || utf8Length(text) <= limit) return text;
   throw tooLarge(

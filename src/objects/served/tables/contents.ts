@@ -20,8 +20,6 @@ interface Noted {
 
 export type Contents = readonly Noted[];
 
-const NO_COPIES: ReadonlyMap<unknown, unknown> = new Map();
-
 function kindOf(object: object): Kind {
   if (Array.isArray(object)) return "array";
   if (Object.getPrototypeOf(object) === Object.prototype) return "object";
@@ -56,6 +54,8 @@ export function contentsOf(value: unknown, skips?: (object: object) => boolean, 
 
 function differs({ kind, source, slots }: Noted): boolean {
   if (kind === "bytes") return !sameBytes(bytesIn(source as ArrayBufferView), slots[0] as Uint8Array);
+  // A property of a collection, which `encodeRow` then refuses.
+  if ((kind === "map" || kind === "set") && Object.keys(source).length > 0) return true;
   let at = 0;
   if (kind === "object") {
     for (const key in source)
@@ -79,15 +79,11 @@ export function hasChanged(contents: Contents): boolean {
   }
 }
 
-/**
- * Puts the contents back into their objects, with `copies` in the place of their originals. Fields take back their
- * own.
- */
-export function restore(contents: Contents, copies = NO_COPIES): void {
+/** Puts the contents back into their objects. Fields take back their own. */
+export function restore(contents: Contents): void {
   for (const noted of contents) {
-    const { object, kind } = noted;
-    const slots = noted.slots.map((slot) => copies.get(slot) ?? slot);
-    if (partOf(object) !== undefined || !differs({ ...noted, slots })) continue;
+    const { object, kind, slots } = noted;
+    if (partOf(object) !== undefined || !differs(noted)) continue;
     if (kind === "date") (object as Date).setTime(slots[0] as number);
     else if (kind === "bytes") bytesIn(object as ArrayBufferView).set(slots[0] as Uint8Array);
     else if (kind === "array") Object.assign(object, slots, { length: slots.length });
@@ -103,22 +99,3 @@ export function restore(contents: Contents, copies = NO_COPIES): void {
 }
 
 const MEMBER = { writable: true, enumerable: true, configurable: true };
-
-export const isFrozen = (contents: Contents): boolean =>
-  contents.some(({ object }) => !Object.isExtensible(object) && partOf(object) === undefined);
-
-function refuseChange(): never {
-  throw new TypeError("Cannot change a read only row");
-}
-
-/** Also maps, sets and dates, whose methods `Object.freeze` leaves working. Nothing can freeze bytes. */
-export function freeze(contents: Contents): void {
-  for (const { object, kind } of contents) {
-    if (kind === "bytes" || !Object.isExtensible(object)) continue;
-    if (kind !== "object" && kind !== "array")
-      for (const name of Object.getOwnPropertyNames(Object.getPrototypeOf(object)))
-        if (/^(set|add|delete|clear|getOrInsert)/.test(name))
-          Object.defineProperty(object, name, { value: refuseChange });
-    Object.freeze(object);
-  }
-}

@@ -13,7 +13,6 @@ import {
   type Text,
   tooLarge,
 } from "./catalog.ts";
-import type { ReleasedRows } from "./late-changes.ts";
 import { type OnIndexWait, type UnbuiltIndexError, waitOfCall } from "./unbuilt-index.ts";
 import { TableReads } from "./reads.ts";
 import type { Revision, Revisions, RowWrite } from "./revisions.ts";
@@ -22,7 +21,7 @@ import { reportUnlisted } from "./unlisted.ts";
 import { Written } from "./written.ts";
 
 export const MAX_ROWS = 10_000;
-const MAX_BYTES = 8 * 1024 * 1024;
+export const MAX_BYTES = 8 * 1024 * 1024;
 /** What a field costs besides its name and value. */
 const FIELD_BYTES = 64;
 /** The later changes that are kept in memory, so that a read-only generator can take them back. */
@@ -42,7 +41,11 @@ export interface Tables {
   readonly generators: Set<RowObjects>;
   /** Counts the revisions that calls have made, as opposed to upkeep. */
   readonly changes: number;
-  readonly released: ReleasedRows | null;
+  /** Those of all runs that may write, and have not ended. */
+  readonly holders: Set<RowObjects>;
+  readonly holds: (object: object) => boolean;
+  /** Freezes these objects, but for those that a run still holds (TB6). */
+  letGo(objects: Iterable<object>): void;
   readonly triggers: Triggers;
   readonly upkeep: {
     readonly isDue: boolean;
@@ -254,6 +257,7 @@ export class TableDraft {
   /** Its call has ended. A run may be kept for long by what it has started, and must not keep its rows. */
   release(hasFailed: boolean): void {
     if (hasFailed) this.#objects?.rollBack();
+    this.#objects?.onCallEnded();
     if (this.stepping === null) this.#objects = null;
   }
 
@@ -270,16 +274,10 @@ export class TableDraft {
     readonly writes: readonly RowWrite[];
     readonly hasWritten: boolean;
   } | null {
-    const [{ revisions, backend }, { triggers }] = [this.tables, this];
+    const [{ revisions }, { triggers }] = [this.tables, this];
     // A generator has just done so, to find out whether it has anything to commit.
     if (this.stepping === null) this.catchUp();
     for (const [name, written] of this.#written) this.objects.onCommit(name, written);
-    this.tables.released?.onCommit(
-      backend,
-      this.run.name,
-      this.objects.released([...this.#written.keys()]),
-      ({ name, key }) => this.#written.get(name)?.rows.has(key) === true,
-    );
     const changed = [...this.#written].filter(([name, { rows, isCleared, next, growth }]) =>
       // Removing rows of a table that never had any does not create it, or its object.
       named(revisions.latest.stored, name) === undefined

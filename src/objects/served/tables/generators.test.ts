@@ -1,7 +1,7 @@
 /** The rows of generators. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { KvorumError } from "../../../core/errors.ts";
-import { table } from "../../../entries/client.ts";
+import { servedContext, table } from "../../../entries/client.ts";
 import { currentRun } from "../owner/run.ts";
 import { Commits } from "../storage/commits.ts";
 import {
@@ -82,42 +82,45 @@ describe("a generator", () => {
         while (page.length > 0) page = await posts.first(200, { after: page.at(-1)!.key });
         (score as Date).setTime(1);
       });
-      await expect(scan).rejects.toThrow("Read the row again");
+      await expect(scan).rejects.toThrow("Kvorum freezes");
     }),
   );
 
-  test(
-    "stores a late change of what cannot be frozen: bytes, and its own objects",
-    play(async ({ db, write, read }) => {
-      await write((posts) => (posts.set("bytes", { image: Uint8Array.of(0) }), posts.set("mixed", {})));
-      await first(db, async (posts, self) => {
-        const [own, tags]: [Post, string[]] = [{}, []];
-        const { image } = (await posts.get("bytes"))!;
-        (await posts.get("mixed"))!.tags = tags;
+  test.each<[string, (own: Post, read: Post) => unknown]>([
+    ["Kvorum freezes", (own) => (own.text = "late")],
+    ["A write to a typed array", (_, { image }) => image!.fill(1)],
+  ])("fails if it changes its own objects or bytes after it has let them go: %s", (message, change) =>
+    play(async ({ db, write }) => {
+      await write((posts) => posts.set("bytes", { image: Uint8Array.of(0) }));
+      const changing = first(db, async (posts, self) => {
+        const [own, read] = [{}, (await posts.get("bytes"))!];
         posts.set("own", own);
         fill(1_100, () => ({}))(posts, self);
         await sleep(100);
-        image![0] = tags.push((own.text = "late"));
+        change(own, read);
       });
-      expect((await read((posts) => posts.last(3))).map(({ value }) => value)).toEqual([
-        { image: Uint8Array.of(1) },
-        { tags: ["late"] },
-        { text: "late" },
-      ]);
-    }),
+      await expect(changing).rejects.toThrow(message);
+    }, table)(),
   );
 
   test(
-    "fails if it changes such a row after it has had to let it go, unless it stores it again",
-    play(async ({ db }) => {
-      const rows = Array.from({ length: 140 }, (): Post => ({ text: "x".repeat(250_000) }));
-      const changing = first(db, async (posts) => {
-        for (const [at, row] of rows.entries()) await sleep((posts.set(`row ${at}`, row), 20));
-        rows[0]!.text = rows[1]!.text = "late";
-        posts.set("row 0", rows[0]!);
+    "goes on changing a row that a method has put into a field and into another row",
+    play(async ({ write, read }) => {
+      const work = scripts.push(async (posts) => {
+        const tags: string[] = [];
+        posts.set("reply", { tags });
+        await sleep(500);
+        tags.push("late");
       });
-      await expect(changing).rejects.toThrow('A change of the row "row 1" of posts was not stored');
-    }, table),
+      await write(() => void servedContext().start("stream", work - 1));
+      await sleep(200);
+      await write(async (posts, self) => {
+        const reply = (await posts.get("reply"))!;
+        posts.add({ ...Object.assign(self, { reply }).reply });
+      });
+      await sleep(1_000);
+      expect((await read((posts) => posts.first(9))).map(({ value }) => value.tags)).toEqual([[], ["late"]]);
+    }),
   );
 
   test(

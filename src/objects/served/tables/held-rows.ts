@@ -1,5 +1,5 @@
 /** The objects that stand for rows in one run: those that it has read or stored, and may yet change in place (TB6). */
-import { currentScope } from "../../state/calls/scope.ts";
+import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import { isObject } from "../../state/originals/relinking.ts";
 import { partOf } from "../../state/parts/part.ts";
 import { type Contents, contentsOf, hasChanged } from "./contents.ts";
@@ -7,10 +7,6 @@ import { type Contents, contentsOf, hasChanged } from "./contents.ts";
 /** What a generator keeps of each table, besides the rows of its largest read. Each of its commits compares them. */
 const KEPT_ROWS = 1_000;
 const KEPT_LENGTH = 16 * 1024 * 1024;
-/**
- * It keeps so many more that cannot be frozen, and as long. These are cold: most of its commits do not compare them.
- */
-const COLD_ROWS = 10_000;
 
 export interface HeldRow {
   readonly name: string;
@@ -19,164 +15,117 @@ export interface HeldRow {
   /** The value as it was last stored. */
   readonly text: string;
   readonly contents: Contents;
-  /** The objects that were made by decoding it, and so are not the program's own. Null until the row is read. */
-  readonly decoded: Contents | null;
-  /** What the row has in the place of objects that belong elsewhere (TB7). */
-  readonly copies: ReadonlyMap<unknown, unknown> | undefined;
-  /** The method that has passed the value to `add` or `set`. Undefined for a value that was read from this row. */
-  readonly storedBy?: string | undefined;
+  /** Whether the program has got the value from this row, and so means the row when it changes it. */
+  readonly isRead: boolean;
+  /** Objects that also belong elsewhere, and of whose changes nothing tells whether they are meant for this row (TB7). */
+  doubtful?: Contents | undefined;
 }
 
-/** By key, the last used one last. */
-class Tier {
-  readonly rows = new Map<string, HeldRow>();
-  #length = 0;
-
-  add(row: HeldRow): void {
-    this.rows.set(row.key, row);
-    this.#length += row.text.length;
-  }
-
-  delete(row: HeldRow): void {
-    if (this.rows.delete(row.key)) this.#length -= row.text.length;
-  }
-
-  /** The oldest rows, for as long as there are too many. */
-  *beyond(count: number): Generator<HeldRow> {
-    for (const row of this.rows.values()) {
-      if (this.rows.size <= count && this.#length <= KEPT_LENGTH) return;
-      yield row;
-    }
-  }
+interface HeldTable {
+  /** By key, the last used one last. */
+  readonly rows: Map<string, HeldRow>;
+  length: number;
 }
 
 export class HeldRows {
   largestRead = 0;
-  readonly #tables = new Map<string, { readonly hot: Tier; readonly cold: Tier }>();
-  /** The row in which each object was first met. */
-  readonly #homes = new Map<object, HeldRow>();
-  /** The objects that the program fills anew for each row that it stores. */
-  #reused: WeakSet<object> | null = null;
-  readonly #onReuse: (first: HeldRow) => void;
-
-  constructor(onReuse: (first: HeldRow) => void) {
-    this.#onReuse = onReuse;
-  }
+  readonly #tables = new Map<string, HeldTable>();
+  /** The rows that have each object. */
+  readonly #homes = new Map<object, Set<HeldRow>>();
 
   get(name: string, key: string): HeldRow | undefined {
-    const row = this.#find(name, key);
-    return row?.decoded === null && this.#reused?.has(row.value) ? undefined : row;
-  }
-
-  #find(name: string, key: string): HeldRow | undefined {
-    const table = this.#tables.get(name);
-    return table?.hot.rows.get(key) ?? table?.cold.rows.get(key);
+    return this.#tables.get(name)?.rows.get(key);
   }
 
   keys(name: string): string[] {
-    const table = this.#tables.get(name);
-    return table === undefined ? [] : [...table.cold.rows.keys(), ...table.hot.rows.keys()];
+    return [...(this.#tables.get(name)?.rows.keys() ?? [])];
+  }
+
+  all(): HeldRow[] {
+    return [...this.#tables.values()].flatMap(({ rows }) => [...rows.values()]);
+  }
+
+  has(object: object): boolean {
+    return this.#homes.has(object);
   }
 
   hold(row: HeldRow): HeldRow {
-    const { name, key } = row;
-    if (!this.#tables.has(name)) this.#tables.set(name, { hot: new Tier(), cold: new Tier() });
-    this.drop(name, key);
-    for (const { object } of row.contents)
-      if (this.#homeOf(object) === undefined) this.#homes.set(object, row);
-    this.#tables.get(name)!.hot.add(row);
+    this.drop(row.name, row.key);
+    for (const { object } of row.contents) getOrInsert(this.#homes, object, () => new Set()).add(row);
+    const table = getOrInsert(this.#tables, row.name, () => ({ rows: new Map(), length: 0 }));
+    table.rows.set(row.key, row);
+    table.length += row.text.length;
     return row;
   }
 
   drop(name: string, key: string): void {
     const table = this.#tables.get(name);
-    const row = this.#find(name, key);
+    const row = table?.rows.get(key);
     if (table === undefined || row === undefined) return;
-    for (const { object } of row.contents) if (this.#homes.get(object) === row) this.#homes.delete(object);
-    table.hot.delete(row);
-    table.cold.delete(row);
+    for (const { object } of row.contents) {
+      const homes = this.#homes.get(object);
+      if (homes?.delete(row) === true && homes.size === 0) this.#homes.delete(object);
+    }
+    table.rows.delete(key);
+    table.length -= row.text.length;
   }
 
-  /** Holds a value that the program has stored. `copy` is given for `add`, which shares nothing with other places. */
-  store(name: string, key: string, value: unknown, text: string, copy?: (object: object) => unknown): void {
+  /** Holds a value that the program has stored. */
+  store(name: string, key: string, value: unknown, text: string, isAdded: boolean): void {
     const old = this.get(name, key);
     this.drop(name, key);
     if (!isObject(value)) return;
-    let copies: Map<unknown, unknown> | undefined;
-    const contents = contentsOf(value, (object) => {
-      const home = this.#homeOf(object);
-      if (home?.name === name && (copy !== undefined || home.value === value)) this.#noteReuse(object, home);
-      if (
-        copy === undefined ||
-        !(home !== undefined || partOf(object) !== undefined || this.#reused?.has(object))
-      )
-        return false;
-      if (object !== value) (copies ??= new Map()).set(object, copy(object));
-      return true;
+    const contents = contentsOf(value);
+    const doubtful: Contents[] = [];
+    if (isAdded)
+      contentsOf(value, (object) => {
+        if (!this.has(object) && partOf(object) === undefined) return false;
+        this.#noteRefill(name, object);
+        doubtful.push(contentsOf(object));
+        return true;
+      });
+    else this.#noteRefill(name, value);
+    const isRead = old?.value === value && old.isRead;
+    this.hold({
+      name,
+      key,
+      value,
+      text,
+      contents,
+      isRead,
+      doubtful: doubtful.length > 0 ? doubtful.flat() : undefined,
     });
-    const decoded = old?.value === value ? old.decoded : null;
-    const storedBy = old?.value === value ? old.storedBy : (currentScope()?.method ?? "method");
-    if (contents.length > 0) this.hold({ name, key, value, text, contents, decoded, copies, storedBy });
   }
 
-  /** An object that has changed between two stores in one table was changed for the second, so the first row stays. */
-  #noteReuse(object: object, home: HeldRow): void {
-    if (home.decoded !== null || !hasChanged(home.contents)) return;
+  /** An object that has changed between two stores in one table may have been changed for the second row alone. */
+  #noteRefill(name: string, object: object): void {
+    const homes = this.#homes.get(object) ?? [];
+    const [first] = homes;
+    if (first?.name !== name || first.isRead || first.doubtful === first.contents) return;
     const inside = new Set(contentsOf(object).map((noted) => noted.object));
-    if (!hasChanged(home.contents.filter((noted) => inside.has(noted.object)))) return;
-    (this.#reused ??= new WeakSet()).add(object).add(home.value);
-    this.#onReuse(home);
+    if (hasChanged(first.contents.filter((noted) => inside.has(noted.object))))
+      for (const home of homes) if (home.name === name && !home.isRead) home.doubtful = home.contents;
   }
 
-  has(object: object): boolean {
-    return this.#homeOf(object) !== undefined;
-  }
-
-  #homeOf(object: object): HeldRow | undefined {
-    const row = this.#homes.get(object);
-    return row && this.get(row.name, row.key);
-  }
-
-  /** The hot rows that differ from what was last stored, of one table or of all. */
+  /** The rows that differ from what was last stored, of one table or of all. */
   changed(only?: string): HeldRow[] {
     const changed: HeldRow[] = [];
-    for (const [name, { hot }] of this.#tables)
+    for (const [name, { rows }] of this.#tables)
       if ((only ?? name) === name)
-        for (const row of hot.rows.values()) if (this.#hasChanged(row)) changed.push(row);
+        for (const row of rows.values()) if (hasChanged(row.contents)) changed.push(row);
     return changed;
   }
 
-  #hasChanged(row: HeldRow): boolean {
-    return hasChanged(row.contents) && this.get(row.name, row.key) === row;
-  }
-
-  /** Makes the cold rows hot that have changed. */
-  compareCold(): void {
-    for (const { cold } of this.#tables.values())
-      for (const row of cold.rows.values()) if (this.#hasChanged(row)) this.hold(row);
-  }
-
-  /** Drops the unchanged rows beyond what a generator keeps, and returns those whose objects stood for them. */
-  trim(canFreeze: (row: HeldRow) => boolean): HeldRow[] {
+  /** Drops the oldest unchanged rows beyond what a generator keeps, and returns them. */
+  trim(): HeldRow[] {
     const dropped: HeldRow[] = [];
-    const drop = (row: HeldRow): void => {
-      if (this.get(row.name, row.key) === row) dropped.push(row);
-      this.drop(row.name, row.key);
-    };
-    for (const { hot, cold } of this.#tables.values()) {
-      for (const row of hot.beyond(KEPT_ROWS + this.largestRead)) {
-        if (this.#hasChanged(row)) continue;
-        if (canFreeze(row)) drop(row);
-        else {
-          hot.delete(row);
-          cold.add(row);
-        }
+    for (const table of this.#tables.values())
+      for (const row of table.rows.values()) {
+        if (table.rows.size <= KEPT_ROWS + this.largestRead && table.length <= KEPT_LENGTH) break;
+        if (hasChanged(row.contents)) continue;
+        this.drop(row.name, row.key);
+        dropped.push(row);
       }
-      for (const row of cold.beyond(COLD_ROWS)) {
-        if (this.#hasChanged(row)) this.hold(row);
-        else drop(row);
-      }
-    }
     return dropped;
   }
 }

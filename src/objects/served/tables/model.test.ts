@@ -5,6 +5,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { served, servedContext, type Table, table } from "../../../entries/client.ts";
 import { simulate } from "../../../entries/testing.ts";
+import { addedKey } from "./catalog.ts";
 
 class Attachment {
   size = 0;
@@ -19,9 +20,12 @@ const newRow = (count: number) => ({
 });
 
 type Row = ReturnType<typeof newRow>;
-type Rows = Pick<Table<Row>, "get" | "set" | "delete" | "clear" | "count" | "first"> & {
+type Rows = Pick<Table<Row>, "get" | "add" | "set" | "delete" | "clear" | "count" | "first"> & {
   by(field: "group", value: number): Pick<Table<Row>, "first" | "count">;
 };
+
+/** The last number of `add`. */
+const added = new WeakMap<object, number>();
 
 function asTable(map: Map<string, Row>): Rows {
   const first = (group?: number) => async (count: number) =>
@@ -32,6 +36,11 @@ function asTable(map: Map<string, Row>): Rows {
       .slice(0, count);
   return {
     get: async (key) => map.get(key),
+    add(row) {
+      const key = addedKey((added.get(map) ?? 0) + 1);
+      added.set(map.set(key, row), Number(key));
+      return key;
+    },
     set: (key, row) => void map.set(key, row),
     delete: (key) => void map.delete(key),
     clear: () => map.clear(),
@@ -47,7 +56,7 @@ const shown = (row: Row | undefined): string =>
 
 /** The variables of one run. */
 interface Frame {
-  readonly self: { total: number };
+  readonly self: { total: number; kept?: Row | undefined };
   readonly rows: Rows;
   row?: Row | undefined;
   tags?: number[] | undefined;
@@ -91,6 +100,20 @@ const WRITES: Record<string, Statement> = {
   remove: ({ rows }, key, number) => (number === 0 ? rows.clear() : rows.delete(key)),
 };
 
+/** Each may throw, where the table cannot do as a map does. `kept` outlasts the calls. */
+const SHARING: Record<string, Statement> = {
+  alias: ({ rows, row }, key) => row && rows.set(key, row),
+  add: ({ rows, row }) => row && rows.add(row),
+  addLike: ({ rows, row }) => row && rows.add({ ...row, count: 9 }),
+  same: async ({ rows }, key, number) =>
+    rows.set(key, copyOf(new Map([[key, (await rows.get(key)) ?? newRow(number)]])).get(key)!),
+  async visit({ rows }, _, number) {
+    for (const { key, value } of await rows.first(9)) if (value.count++ === number) rows.delete(key);
+  },
+  keep: (frame) => void (frame.self.kept = frame.row),
+  recall: (frame) => void (frame.row = frame.self.kept),
+};
+
 const KEYS = ["a", "b"];
 const STATEMENTS = { ...READS, ...WRITES };
 
@@ -99,7 +122,7 @@ type Block = readonly (readonly [statement: string, key: string, number: number]
 
 async function perform(frame: Frame, block: Block, seen: unknown[]): Promise<void> {
   for (const [name, key, number] of block)
-    seen.push(`${name} ${key}: ${String(await STATEMENTS[name]!(frame, key, number))}`);
+    seen.push(`${name} ${key}: ${String(await (STATEMENTS[name] ?? SHARING[name])!(frame, key, number))}`);
 }
 
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
@@ -275,6 +298,64 @@ test.each<[string, Actor[], object, typeof Shelf?]>([
     },
   ),
 );
+
+test("calls that share and keep rows do as with a map, or throw and change nothing", () => {
+  let kept: Row | undefined;
+  class Keeping extends Shelf {
+    get kept(): Row | undefined {
+      return kept;
+    }
+    set kept(row) {
+      kept = row;
+    }
+  }
+  const keyspaces = {
+    shelves: served(Keeping, { shards: 1, readOnly: ["read"], classes: { Attachment } }),
+  };
+  return simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
+    await db.shelves.serve();
+    const outcomes = new Set<string>();
+    const histories = historyOf(["method", "method", "method", "reader"], { ...STATEMENTS, ...SHARING });
+    for (const [run, history] of fc.sample(histories, { seed: 1, numRuns: 4 * RUNS }).entries()) {
+      const { call } = db.shelves.get(`shelf ${run}`);
+      let [map, total] = [new Map<string, Row>(), 0];
+      let isRow = false;
+      kept = undefined;
+      for (const [actor, statements] of history) {
+        const block: Block = [
+          ["get", "a", 0],
+          ...(actor === "reader" ? [["grow", "", 0] as const] : []),
+          ...statements,
+        ];
+        // Between calls, rows share no objects.
+        const next = new Map([...map].flatMap((entry) => [...copyOf(new Map([entry]))]));
+        added.set(next, added.get(map) ?? 0);
+        const self = { total, kept: kept && copyOf(new Map([["", kept]])).get("") };
+        const [real, old, before, expected] = [kept, self.kept, shown(self.kept), []];
+        const seen = await (actor === "reader" ? call.read(block) : call.write(block, false)).catch(
+          (error: Error) => {
+            outcomes.add(/Kvorum freezes|plainCopy/.exec(error.message)?.[0] ?? error.message);
+          },
+        );
+        if (seen !== undefined) {
+          await perform({ self, rows: asTable(next) }, block, expected);
+          [map, total] = [next, self.total];
+        }
+        // A call that succeeds has not changed what an earlier one has kept of a row.
+        expect({ block, seen: seen ?? [], old: isRow ? shown(old) : before }).toEqual({
+          block,
+          seen: expected,
+          old: before,
+        });
+        isRow = (isRow && kept === real) || (seen !== undefined && [...next.values()].includes(self.kept!));
+        const listed: unknown[] = [];
+        await perform({ self: { total }, rows: asTable(map) }, LIST, listed);
+        expect({ block, seen: await call.read(LIST) }).toEqual({ block, seen: listed });
+      }
+    }
+    expect(outcomes).toEqual(new Set(["Kvorum freezes", "plainCopy"]));
+  });
+});
 
 test("instances in rows keep their class through whatever a release without it does", () =>
   simulate(

@@ -12,12 +12,11 @@ import { PAGER, type Positions } from "../../classes/page.ts";
 import type { Table, TableEntry, TableRange, TableRows } from "../../classes/table.ts";
 import { currentScope } from "../../state/calls/scope.ts";
 import { unwatched } from "../../state/determinism/watch.ts";
+import { objectsIn } from "../../state/originals/frozen.ts";
 import { refusal } from "../../state/errors.ts";
 import { reportErasedWrite } from "../../state/calls/warnings.ts";
 import { addedKey, decodeRow, named, type Text } from "./catalog.ts";
-import { contentsOf } from "./contents.ts";
 import { MAX_ROWS, type ReadCount, type TableDraft } from "./draft.ts";
-import { reportIfChanged } from "./late-changes.ts";
 import { laterIndex } from "./later-index.ts";
 import { UnbuiltIndexError } from "./unbuilt-index.ts";
 import { badRequest, checkedKey, compare, fieldOfRow, narrowed, spanOfField, spanOfValue } from "./order.ts";
@@ -25,6 +24,7 @@ import { TableReads } from "./reads.ts";
 import { MAX_FIELDS_PER_PAGE, type Page, type Revision, stepsSince } from "./revisions.ts";
 import { checkListed, needsMigration } from "./row-migration.ts";
 import { SupersededError } from "./stored-fields.ts";
+import { countOutside, exactPage, type StoredOrder, tiesAround, widened } from "./ties.ts";
 import { Written } from "./written.ts";
 
 /** Rows are fetched and counted in such parts, so that a read past the limit is refused early. */
@@ -54,6 +54,8 @@ interface Source {
 /** An order of the rows: by key, or by an indexed field. Its functions get the id of the table or the index. */
 interface Order {
   readonly field: string | null;
+  /** Whether it sorts by values, and so needs exact entries (ties.ts). */
+  readonly isExact?: true;
   whole(id: number): Span;
   bound(id: number, bound: unknown): Span;
 }
@@ -73,8 +75,8 @@ const BY_KEY: Order = {
   bound: (id, key) => spanOfField(tableField(id, checkedKey(key))),
 };
 
-const spanOfEntry = (id: number, value: unknown, key: unknown): Span =>
-  spanOfField(spanOfValue(id, value).from + checkedKey(key));
+const spanOfEntry = (id: number, value: unknown, key: unknown, isExact = false): Span =>
+  spanOfField(spanOfValue(id, value, isExact).from + checkedKey(key));
 
 const idOf = (stored: StoredTable | undefined, field: string | null): number =>
   (field === null ? stored : stored?.indexes.find((index) => index.field === field))?.id ?? 0;
@@ -164,11 +166,12 @@ export class OpenTable implements Table<unknown> {
   sortedBy(field: string): TableRows<unknown, unknown> {
     return this.#rowsIn({
       field,
+      isExact: true,
       whole: spanOf,
       bound: (id, bound) =>
         fieldOfRow(bound, "key") === undefined
-          ? spanOfValue(id, bound)
-          : spanOfEntry(id, fieldOfRow(fieldOfRow(bound, "value"), field), fieldOfRow(bound, "key")),
+          ? spanOfValue(id, bound, true)
+          : spanOfEntry(id, fieldOfRow(fieldOfRow(bound, "value"), field), fieldOfRow(bound, "key"), true),
     });
   }
 
@@ -223,7 +226,7 @@ export class OpenTable implements Table<unknown> {
     if (!isCount(max))
       throw badRequest(`A count stops at a whole number, as in ${this.#name}.count({ after }, 100).`);
     const { revision, stored, written, reads } = source;
-    const { field } = order;
+    const { field, isExact } = order;
     const id = idOf(stored, field);
     if (field !== null && stored?.failed !== undefined)
       throw badRequest(
@@ -231,13 +234,31 @@ export class OpenTable implements Table<unknown> {
       );
     const whole = order.whole(id);
     const span = narrowed(whole, range, (bound) => order.bound(id, bound));
-    if (stored !== undefined) reads?.counted.push(span);
+    const [wide, ties] = isExact ? [widened(span), tiesAround(span)] : [span, []];
+    if (stored !== undefined) reads?.counted.push(wide, ...ties);
+    reads?.spans.push(...ties);
     if (field === null && span.from === whole.from && span.to === whole.to) return this.#size(source);
-    const countIn = (rows: Written): number => rows.fieldsIn({ id, field }, span, Infinity, false).length;
+    const countIn = (rows: Written): number =>
+      rows.fieldsIn({ id, field, isExact }, span, Infinity, false).length;
     if (stored === undefined) return countIn(written);
     const replaced = await this.#replaced(source);
-    const growth = countIn(written) - countIn(replaced);
-    return growth + (await this.#draft.tables.revisions.count(revision, span, max - growth));
+    const outside = ties.length === 0 ? 0 : await countOutside(this.#storedOrder(source, field!), span);
+    const growth = countIn(written) - countIn(replaced) - outside;
+    return growth + (await this.#draft.tables.revisions.count(revision, wide, max - growth));
+  }
+
+  #storedOrder({ revision, stored }: Source, field: string): StoredOrder {
+    const { revisions } = this.#draft.tables;
+    return {
+      id: idOf(stored, field),
+      field,
+      page: (span, limit, isReverse) => revisions.page(revision, span, limit, isReverse),
+      rows: (keys) =>
+        revisions.texts(
+          revision,
+          keys.map((key) => tableField(stored!.id, key)),
+        ),
+    };
   }
 
   /** The number of all rows, which the catalog has. */
@@ -352,14 +373,12 @@ export class OpenTable implements Table<unknown> {
     const { backend, declared } = draft.tables;
     const copy = (text: Text): unknown =>
       text === null ? undefined : decodeRow(backend, declared.get(name)!, text);
-    const isReadOnly = draft.run.isReadOnly || this.#computed !== null;
-    if (isReadOnly || draft.run.hasEnded) {
-      const copies = found.map(({ key, value }) => ({ key, value: copy(value) }));
-      if (isReadOnly) return copies;
-      const unawaited = copies.map(({ key, value }) => ({ name, key, contents: contentsOf(value) }));
-      backend.caller.driver.defer(() => reportIfChanged(backend, draft.run.name, unawaited));
-      return copies;
-    }
+    const frozen = (row: unknown): unknown => {
+      draft.tables.letGo(objectsIn(row));
+      return row;
+    };
+    if (draft.run.isReadOnly || this.#computed !== null || draft.run.hasEnded)
+      return found.map(({ key, value }) => ({ key, value: frozen(copy(value)) }));
     const [{ objects }, written, since] = [draft, draft.writtenTo(name), this.#writtenSince(source)];
     objects.beforeRead(found.length);
     return found.map(({ key, value }) => {
@@ -367,7 +386,7 @@ export class OpenTable implements Table<unknown> {
       objects.onRead(name, key, text === null && value !== null);
       if (text === null) return { key, value: copy(value) };
       const row = objects.lend(name, key, text, written, this.#ownCount === undefined);
-      return { key, value: this.#givesCopies ? objects.copy(row) : row };
+      return { key, value: this.#givesCopies ? frozen(objects.copy(row)) : row };
     });
   }
 
@@ -409,7 +428,7 @@ export class OpenTable implements Table<unknown> {
     if (!isCount(count))
       throw badRequest(`The number of rows to read is a whole number, as in ${this.#name}.last(50).`);
     const { revision, stored, written } = source;
-    const { field } = order;
+    const { field, isExact } = order;
     const id = idOf(stored, field);
     const keyOf = field === null ? keyIn : keyInEntry;
     const spanOfBound = (bound: unknown): Span => order.bound(id, bound);
@@ -423,15 +442,13 @@ export class OpenTable implements Table<unknown> {
     let [unlisted, isAllReplaced] = [span, written.rows.size > 0];
     let [rest, last, found]: [Span | null, string, number] = [written.unreplaced.get(rangeId) ?? span, "", 0];
     for (let size = limit; rest !== null && found < limit; size *= 2) {
+      const pageSize = Math.min(size, MAX_FIELDS_PER_PAGE);
       const page: Page =
         stored === undefined
           ? { texts: new Map(), covered: rest, rest: null }
-          : await this.#draft.tables.revisions.page(
-              revision,
-              rest,
-              Math.min(size, MAX_FIELDS_PER_PAGE),
-              isReverse,
-            );
+          : isExact
+            ? await exactPage(this.#storedOrder(source, field!), rest, pageSize, isReverse)
+            : await this.#draft.tables.revisions.page(revision, rest, pageSize, isReverse);
       const kept = [...page.texts.keys()].filter((each) => !written.rows.has(keyOf(each)));
       const listed = isReverse
         ? { ...page.covered, to: unlisted.to }
@@ -440,7 +457,7 @@ export class OpenTable implements Table<unknown> {
       if ((isAllReplaced &&= kept.length === 0) && page.rest !== null)
         written.unreplaced.set(rangeId, page.rest);
       const fields = kept
-        .concat(written.fieldsIn({ id, field }, listed, limit - found, isReverse))
+        .concat(written.fieldsIn({ id, field, isExact }, listed, limit - found, isReverse))
         .sort(isReverse ? (one, other) => compare(other, one) : compare)
         .slice(0, limit - found);
       const texts = field === null ? fields.map((each) => page.texts.get(each) ?? null) : undefined;
@@ -450,7 +467,7 @@ export class OpenTable implements Table<unknown> {
     }
     const end = spanOfField(last);
     const read = found < limit ? span : isReverse ? { ...span, from: end.from } : { ...span, to: end.to };
-    if (limit > 0) source.reads?.spans.push(read);
+    if (limit > 0) source.reads?.spans.push(isExact ? widened(read) : read);
     if (isReverse) paging?.positions.reverse();
     return this.#migrated(source, isReverse ? entries.reverse() : entries, field);
   }

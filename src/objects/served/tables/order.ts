@@ -46,16 +46,21 @@ export function indexedValues(row: unknown, field: string): readonly unknown[] {
   return Array.isArray(value) ? value : value instanceof Set ? [...(value as Set<unknown>)] : [value];
 }
 
-/** The fields that list a row in an index, each once. */
+/** The fields that list a row in an index, each once. For `isExact`, see ties.ts. */
 export const entriesOf = (
-  { id, field }: { id: number; field: string },
+  { id, field, isExact }: { id: number; field: string; isExact?: boolean | undefined },
   key: string,
   row: unknown,
-): string[] => entriesFor(id, key, indexedValues(row, field).map(sortable));
+): string[] =>
+  entriesFor(
+    id,
+    key,
+    indexedValues(row, field).map((value) => sortable(value, isExact)),
+  );
 
 /** The entries of one value in an index. */
-export function spanOfValue(id: number, value: unknown): Span {
-  const text = sortable(value);
+export function spanOfValue(id: number, value: unknown, isExact = false): Span {
+  const text = sortable(value, isExact);
   if (text !== undefined) return entriesWith(id, text);
   const given = value === undefined ? "undefined" : Array.isArray(value) ? "arrays" : `this ${typeof value}`;
   throw badRequest(`An index has strings, numbers, booleans, dates and null, but not ${given}.`);

@@ -9,36 +9,37 @@ import type { TableDeclaration } from "../../classes/table.ts";
 import { timelessContext } from "../../state/calls/call-context.ts";
 import { within } from "../../state/calls/scope.ts";
 import { refusal } from "../../state/errors.ts";
-import { wantsAudits } from "../../state/originals/audit.ts";
 import { isObject } from "../../state/originals/relinking.ts";
+import { partOf } from "../../state/parts/part.ts";
 import type { Backend } from "../base/backend.ts";
 import { decodeRow, encodeRow, type Text } from "./catalog.ts";
-import { type Contents, contentsOf, freeze, hasChanged, isFrozen, restore } from "./contents.ts";
+import { type Contents, contentsOf, hasChanged, restore } from "./contents.ts";
 import { type HeldRow, HeldRows } from "./held-rows.ts";
-import { DroppedObjects } from "./late-changes.ts";
+import { badRequest } from "./order.ts";
 import { rowClasses } from "./row-classes.ts";
-import { warnOfRefill } from "./row-warnings.ts";
 import type { Written } from "./written.ts";
 
 /** Bounds the memory of a scan that never pauses. */
 const MAX_RECENT_READS = 10_000;
-const LIMIT = "A generator can change the last 1,000 rows that it has used of a table. Read the row again.";
 
 interface Tables {
   readonly backend: Backend;
   readonly declared: ReadonlyMap<string, TableDeclaration>;
   readonly generators: Set<RowObjects>;
+  readonly holders: Set<RowObjects>;
+  holds(object: object): boolean;
+  letGo(objects: Iterable<object>): void;
 }
 
 const hasWritten = ({ rows, isCleared }: Written, key: string): boolean => isCleared || rows.has(key);
+
+const objectsOf = (contents: Contents): object[] => contents.map(({ object }) => object);
 
 export class RowObjects {
   /** A method that failed has taken back a row that this generator holds, and with it any change of the generator. */
   isUndone = false;
   readonly #tables: Tables;
-  readonly #held = new HeldRows((first) => {
-    if (wantsAudits()) warnOfRefill(this.#tables.backend.definition, first);
-  });
+  readonly #held = new HeldRows();
   /** For a method: the rows of generators, as they were when it got them, and the holders that could still run. */
   readonly #borrowed = new Map<object, HeldRow & { readonly running: readonly RowObjects[] }>();
   /**
@@ -47,12 +48,12 @@ export class RowObjects {
    */
   #recent: Map<string, Map<string, boolean>> | null = null;
   #isRunning = (): boolean => false;
-  #dropped: DroppedObjects | null = null;
-  /** For a generator: what it held of the rows that triggers have replaced. */
-  #replaced: DroppedObjects | null = null;
+  /** What triggers have got or replaced. It stands for no row, although nothing in the program's code shows that. */
+  #detached: Contents[] = [];
 
   constructor(tables: Tables) {
     this.#tables = tables;
+    tables.holders.add(this);
   }
 
   /** Makes it a generator's, whose rows other runs share until it leaves. `isRunning` is false at a `yield`. */
@@ -62,8 +63,30 @@ export class RowObjects {
     this.#recent = new Map();
   }
 
+  /** Its run has ended. */
   leave(): void {
     this.#tables.generators.delete(this);
+    if (this.#tables.holders.delete(this)) this.#letGo(this.#held.all());
+  }
+
+  /** A method has ended, or a generator has committed. */
+  onCallEnded(): void {
+    if (this.#recent === null) this.leave();
+    for (const contents of this.#detached.splice(0)) this.#tables.letGo(objectsOf(contents));
+  }
+
+  holds(object: object): boolean {
+    return this.#held.has(object);
+  }
+
+  detach(contents: Contents): void {
+    this.#detached.push(contents);
+  }
+
+  #letGo(rows: readonly HeldRow[]): void {
+    // Another holder of a row may not yet have noted all that is in it.
+    for (const { value, contents } of rows)
+      if (!this.#tables.holds(value)) this.#tables.letGo(objectsOf(contents));
   }
 
   get hasChanges(): boolean {
@@ -73,24 +96,25 @@ export class RowObjects {
   /** The value of a row whose latest text this is. `written` has the run's own writes. Unless it `holds`, it adds no row. */
   lend(name: string, key: string, text: string, written: Written, holds: boolean): unknown {
     const theirs = this.#ofOthers(name, key);
-    let row = this.#held.get(name, key) ?? (hasWritten(written, key) ? undefined : theirs);
-    // What the program has frozen cannot take the reader's changes.
-    if (row === undefined || (isFrozen(row.contents) && !hasChanged(row.contents))) {
+    const row = this.#held.get(name, key) ?? (hasWritten(written, key) ? undefined : theirs);
+    // A frozen object cannot take the reader's changes.
+    if (
+      row === undefined ||
+      (!Object.isExtensible(row.value) && partOf(row.value) === undefined && !hasChanged(row.contents))
+    ) {
       const value = this.#decode(name, text);
-      if (!holds) return value;
-      const contents = contentsOf(value);
-      if (isObject(value))
-        this.#held.hold({ name, key, value, text, contents, decoded: contents, copies: undefined });
+      if (!holds || !isObject(value)) return value;
+      this.#held.hold({ name, key, value, text, contents: contentsOf(value), isRead: true });
+      if (row !== undefined) this.#letGo([row]);
       return value;
     }
-    if (row.copies !== undefined) row = this.#withOwnCopies(row);
     if (this.#recent === null && theirs?.value === row.value && !this.#borrowed.has(row.value))
       this.#borrowed.set(row.value, {
         ...row,
         contents: contentsOf(row.value),
         running: this.#holdersOf(row).filter((other) => other.#isRunning()),
       });
-    return this.#held.hold(row.decoded === null ? { ...row, decoded: [] } : row).value;
+    return this.#held.hold(row.isRead ? row : { ...row, isRead: true }).value;
   }
 
   /** Copies what a step returns, which may have parts that it gives to every row, such as a default. */
@@ -107,18 +131,6 @@ export class RowObjects {
     return decodeValue(encodeValue(value, classes), classes);
   }
 
-  /** A reader must find what the row has stored, and not the objects that `add` has copied. */
-  #withOwnCopies(row: HeldRow): HeldRow {
-    const copies = row.copies!;
-    // Throws if the row has got a cycle.
-    const isStored = encodeRow(this.#tables.backend, row.name, row.value, copies) === row.text;
-    restore(
-      contentsOf(row.value, (object) => copies.has(object)),
-      copies,
-    );
-    return { ...row, contents: isStored ? contentsOf(row.value) : row.contents, copies: undefined };
-  }
-
   #holdersOf({ name, key, value }: HeldRow): RowObjects[] {
     return [...this.#tables.generators].filter((other) => other.#held.get(name, key)?.value === value);
   }
@@ -132,24 +144,14 @@ export class RowObjects {
   }
 
   store(name: string, key: string, value: unknown, text: Text, isAdded: boolean): void {
-    if (text === null) return this.#held.drop(name, key);
-    if ((this.#dropped ?? this.#replaced) !== null) this.#forget(contentsOf(value));
-    if (this.#tables.declared.get(name)!.copy === true && this.#held.get(name, key)?.value !== value)
-      return this.#held.drop(name, key);
-    this.#held.store(name, key, value, text, isAdded ? (object) => this.copy(object) : undefined);
+    if (text === null) this.#held.drop(name, key);
+    else this.#held.store(name, key, value, text, isAdded);
   }
 
-  #forget(contents: Contents): void {
-    this.#dropped?.forget(contents);
-    this.#replaced?.forget(contents);
-  }
-
-  /** Nothing in a generator's code shows that its object no longer stands for the row, so changing it must fail. */
   onReplacedByTrigger(name: string, key: string): void {
-    for (const holder of this.#tables.generators) {
+    for (const holder of this.#tables.holders) {
       const row = holder.#held.get(name, key);
-      if (row !== undefined)
-        (holder.#replaced ??= new DroppedObjects()).add({ name, key, contents: contentsOf(row.value) });
+      if (row !== undefined) this.detach(contentsOf(row.value));
     }
   }
 
@@ -168,19 +170,22 @@ export class RowObjects {
   catchUp(only: string | undefined, write: (name: string, key: string, text: string) => void): boolean {
     let hasAny = false;
     for (const row of this.#held.changed(only)) {
-      const { name, key, value, copies } = row;
+      const { name, key, value } = row;
       // Outside the running generator, for which reading a field's map or date would open a call.
       const text = within({ context: timelessContext(""), ended: true }, () =>
-        encodeRow(this.#tables.backend, name, value, copies),
+        encodeRow(this.#tables.backend, name, value),
       );
+      const contents = contentsOf(value);
+      const kept = row.doubtful && new Set(objectsOf(contents));
+      const doubtful = row.doubtful?.filter(({ object }) => kept!.has(object));
+      if (text !== row.text && doubtful !== undefined && hasChanged(doubtful))
+        throw badRequest(
+          `The row ${JSON.stringify(key)} of ${name} shares an object with a field or another row, and it is unclear whether a change ` +
+            "of that object is meant for it. To keep the row as it was, store plainCopy(row). To change it too, set it again afterwards.",
+        );
       if (text !== row.text) write(name, key, text);
-      for (const other of this.#tables.generators) other.#forget(row.contents);
       hasAny ||= text !== row.text;
-      this.#held.hold({
-        ...row,
-        text,
-        contents: contentsOf(value, copies && ((object) => copies.has(object))),
-      });
+      this.#held.hold({ ...row, text, contents, doubtful });
     }
     return hasAny;
   }
@@ -213,19 +218,6 @@ export class RowObjects {
           if (removed.has(this.#held.get(name, key)?.value)) other.follow(this, name, key);
     }
     this.#trim();
-  }
-
-  /** The rows of these tables that no run holds once this one has committed. */
-  released(names: readonly string[]): HeldRow[] {
-    if (this.#recent !== null) return [];
-    return names
-      .flatMap((name) => this.#held.keys(name).flatMap((key) => this.#held.get(name, key) ?? []))
-      .filter((row) => this.#holdersOf(row).length === 0)
-      .map((row) => {
-        // The program's own objects may change for other ends.
-        const decoded = new Set(row.decoded?.map(({ object }) => object));
-        return { ...row, contents: row.contents.filter(({ object }) => decoded.has(object)) };
-      });
   }
 
   /** Takes back what a failed method has changed in the rows of generators. */
@@ -270,51 +262,7 @@ export class RowObjects {
     throw refusal(new KvorumError("conflict", problem, "Read a row right before you write it."));
   }
 
-  /** Freezes the rows that a generator lets go, so that a change throws instead of being lost. */
   #trim(): void {
-    if (this.#recent === null) return;
-    for (const row of this.#held.trim((each) => this.#canFreeze(each))) {
-      if (row.decoded !== null && !this.#isShared(row)) freeze(row.decoded);
-      (this.#dropped ??= new DroppedObjects()).add(row);
-    }
-  }
-
-  #isShared({ name, key, value }: HeldRow): boolean {
-    return this.#ofOthers(name, key)?.value === value;
-  }
-
-  /** The program's own objects may have other uses. */
-  #canFreeze(row: HeldRow): boolean {
-    if (row.decoded === null || this.#isShared(row)) return false;
-    const decoded = new Set(row.decoded.map(({ object }) => object));
-    return row.contents.every(({ object, kind }) => kind !== "bytes" && decoded.has(object));
-  }
-
-  /** Has the next commit store the changes of all rows that it holds. */
-  compareAll(): void {
-    this.#held.compareCold();
-  }
-
-  /** As a step ends. Throws if it finds a change of a row that was let go. */
-  checkDropped(isLast: boolean): void {
-    const replaced = this.#replaced?.findChanged(isLast);
-    // It still holds the row if the trigger's call has failed.
-    const isLost = replaced !== undefined && !this.#held.has(replaced.contents[0]!.object);
-    const row = isLost ? replaced : this.#dropped?.findChanged(isLast);
-    if (row === undefined) return;
-    const problem = `A change of the row ${JSON.stringify(row.key)} of ${row.name} was not stored.`;
-    if (isLost)
-      throw refusal(new KvorumError("conflict", `${problem} A trigger has replaced it. Read the row again.`));
-    throw refusal(new KvorumError("too-large", `${problem} ${LIMIT}`));
-  }
-
-  /** Adds the likely cause to the error of a write to a frozen object. */
-  explain(thrown: unknown): void {
-    if (
-      this.#dropped !== null &&
-      thrown instanceof TypeError &&
-      /read.?only|not extensible|delete/.test(thrown.message)
-    )
-      thrown.message += `. ${LIMIT}`;
+    if (this.#recent !== null) this.#letGo(this.#held.trim());
   }
 }

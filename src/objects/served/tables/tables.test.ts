@@ -1,6 +1,6 @@
 /** What calls read and write. The simulator's workload `object-tables` compares that with a model under faults. */
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { expectOutput } from "../../../../test/output.ts";
 import {
   replicated,
   served,
@@ -10,6 +10,7 @@ import {
   type TableEntry,
 } from "../../../entries/client.ts";
 import { currentRun } from "../owner/run.ts";
+import { compare } from "./order.ts";
 import type { TableReads } from "./reads.ts";
 import { Revisions } from "./revisions.ts";
 import {
@@ -126,33 +127,6 @@ describe("rows", () => {
 
 describe("a call", () => {
   test(
-    "changes a row that it has added, but not through what belongs to another row, nor by refilling its object",
-    play(async ({ write, read }) => {
-      expectOutput(/stores an object in posts, changes it, and stores it again/);
-      await write(async (posts) => {
-        const post: Post = { tags: ["old"] };
-        post.text = `key ${Number(posts.add(post))}`;
-        const reply: Post = { ...(await posts.first(1))[0]!.value };
-        posts.add(post);
-        const key = posts.add(reply);
-        post.tags![0] = "new";
-        reply.text = "reply";
-        (await posts.get(key))!.tags!.push("own");
-        const [refilled, tags]: [Post, string[]] = [{ tags: [] }, []];
-        for (const [at, text] of [..."xxy"].entries())
-          posts.set(`set ${at}`, Object.assign(refilled, { text }));
-        for (const text of "ab") posts.add({ text: String(tags.push(text)), tags });
-        posts.set("thawed", Object.freeze({ tags: [] }));
-        (await posts.get("thawed"))!.text = "z";
-      });
-      const rows = await read((posts) => posts.first(9));
-      expect(rows.map(({ value }) => `${value.text}:${value.tags!.join()}`).join(" ")).toBe(
-        "key 1:new key 1:old reply:old,own 1:a 2:a,b x: x: y: z:",
-      );
-    }),
-  );
-
-  test(
     "finds its own rows once, also with a repeated tag or after changing one back",
     play(async ({ write }) => {
       const key = await write((posts) => posts.add({ author: "ada", score: new Date(1) }));
@@ -198,23 +172,6 @@ describe("a call", () => {
         "100000000000",
         "100000000001",
       ]);
-    }),
-  );
-
-  test(
-    "that changes a row after its end, or one that an earlier call has read, is reported",
-    play(async ({ write, errors }) => {
-      let cached!: Post;
-      await write((posts) => (posts.set("cached", {}), posts.set("unawaited", {})));
-      await write(async (posts) => (cached = (await posts.get("cached"))!));
-      await write(() => (cached.text = "lost"));
-      await write((posts) => void posts.get("unawaited").then((row) => (row!.text = "lost")));
-      await sleep(100);
-      expect(errors).toMatchObject(
-        ["cached", "unawaited"].map((key) => ({
-          message: expect.stringContaining(`"${key}" of posts was changed`),
-        })),
-      );
     }),
   );
 
@@ -279,6 +236,57 @@ test(
 );
 
 test(
+  "an index sorts and counts strings that differ only after what it stores of them",
+  play(async ({ write, read }) => {
+    const starts = ["a".repeat(127), "a".repeat(128), "\0\x03".repeat(70), "b"];
+    const text = fc
+      .tuple(fc.constantFrom(...starts), fc.string({ unit: fc.constantFrom(..."\0ab😀"), maxLength: 2 }))
+      .map((parts) => parts.join(""));
+    const texts = fc.sample(text, { seed: 1, numRuns: 60 });
+    const ranges = fc.sample(
+      fc.dictionary(fc.constantFrom("from", "to", "after", "before"), text, { maxKeys: 2 }),
+      { seed: 1, numRuns: 25 },
+    );
+    const rows = new Map<string, string[]>();
+    const store = (posts: Table<Post>, from: number, to: number): void => {
+      for (let at = from; at < to; at += 2) {
+        rows.set(String(at % 44), texts.slice(at, at + 2));
+        posts.set(String(at % 44), { tags: texts.slice(at, at + 2) });
+      }
+    };
+    const check: Script<unknown> = async (posts) => {
+      const sorted = posts.sortedBy("tags");
+      const all = [...rows]
+        .flatMap(([key, tags]) => [...new Set(tags)].map((tag) => ({ key, tag })))
+        .sort((one, other) => compare(one.tag, other.tag) || compare(one.key, other.key));
+      for (const range of [{}, ...ranges] as Record<string, string>[]) {
+        const orders = { from: [0, 1], to: [-1, 0], after: [1], before: [-1] } as Record<string, number[]>;
+        const keys = all
+          .filter(({ tag }) =>
+            Object.entries(range).every(([name, bound]) =>
+              orders[name]!.includes(Math.sign(compare(tag, bound))),
+            ),
+          )
+          .map(({ key }) => key);
+        const lists = [
+          await sorted.first(99, range),
+          await sorted.first(3, range),
+          await sorted.last(3, range),
+        ];
+        expect([
+          ...lists.map((list) => list.map(({ key }) => key)),
+          await sorted.count(range),
+          await sorted.count(range, 2),
+        ]).toEqual([keys, keys.slice(0, 3), keys.slice(-3), keys.length, Math.min(2, keys.length)]);
+      }
+    };
+    await write((posts) => store(posts, 0, 40));
+    await write((posts, self) => (store(posts, 40, 60), check(posts, self)));
+    await read(check);
+  }),
+);
+
+test(
   "what a run has read is stale only after a change that touches it",
   play(async ({ write, read }) => {
     await write(fill(9));
@@ -302,6 +310,17 @@ test(
     expect(await staleAfter((posts) => posts.delete("000000000008"))).toEqual([false, true, true, false]);
     expect(await staleAfter((posts) => posts.set("later", {}))).toEqual([false, true, true, true]);
     expect(await staleAfter((posts) => posts.clear())).toEqual([true, true, true, true]);
+    const long = "x".repeat(200);
+    await write((posts) => [..."adg"].map((end) => posts.set(end, { author: long + end })));
+    for (const end of "cb") {
+      all.splice(
+        0,
+        4,
+        await readsOf((posts) => posts.sortedBy("author").first(2)),
+        await readsOf((posts) => posts.sortedBy("author").count({ to: `${long}b` })),
+      );
+      expect(await staleAfter((posts) => posts.set("g", { author: long + end }))).toEqual([true, true]);
+    }
   }),
 );
 
@@ -316,6 +335,11 @@ describe("what cannot work is refused, and changes nothing", () => {
     ["a misspelt bound", (posts) => posts.last(1, { befor: "a" } as never), "did you mean before"],
     ["no count", (posts) => posts.last(undefined as never), "posts.last(50)"],
     ["a new table", (_, self) => void Object.assign(self, { posts: table() }), "use clear()"],
+    [
+      "a property of a map",
+      (posts) => posts.add({ tags: Object.assign(new Map(), { a: 1 }) as never }),
+      "Use its methods",
+    ],
     ["a table as result", (posts) => posts, "Read its rows"],
     [
       "a row that a method has spoilt",

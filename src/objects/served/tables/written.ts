@@ -8,6 +8,7 @@ import { compare, entriesOf, positionOf } from "./order.ts";
 interface Listing {
   readonly id: number;
   readonly field: string | null;
+  readonly isExact?: boolean | undefined;
 }
 
 export class Written {
@@ -64,9 +65,9 @@ export class Written {
   }
 }
 
-function fieldsOf({ id, field }: Listing, key: string, text: Text): string[] {
+function fieldsOf({ id, field, isExact }: Listing, key: string, text: Text): string[] {
   if (text === null) return [];
   return field === null
     ? [tableField(id, key)]
-    : entriesOf({ id, field }, key, decodeValue(valueInRow(text)));
+    : entriesOf({ id, field, isExact }, key, decodeValue(valueInRow(text)));
 }

@@ -88,7 +88,10 @@ export class TriggerRunner implements Triggers {
     };
     state.run("onChange", null, run, (applied) => (outcome = applied), settle);
     run.hasEnded = true;
-    if (!outcome.ok) throw outcome.thrown;
+    if (!outcome.ok) {
+      run.tableDraft!.release(true);
+      throw outcome.thrown;
+    }
     if (state !== loaded.state) {
       const pieces = outcome.patch === null ? undefined : erased?.save(outcome.patch, draft.stored!);
       outcome = { ...outcome, patch: null, undo: () => void (this.#erased = null) };

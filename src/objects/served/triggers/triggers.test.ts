@@ -225,7 +225,7 @@ test.each(["new", "stored"])("a generator fails if it changes a %s row that a tr
         row.number--;
         if (storesAgain) rows.set("a", row);
       };
-    await expect(stream(change(false))).rejects.toThrow("A trigger has replaced it");
+    await expect(stream(change(false))).rejects.toThrow("Kvorum freezes");
     await stream(change(true));
     expect((await call.read()).numbers).toEqual({ a: 3 });
   })(),

@@ -148,6 +148,7 @@ export class Snapshot {
         const begun = new BuiltInsWatch().around(() => view(instance, definition));
         const copied = copy(await (isThenable(begun) ? this.#inTime(method, run, begun) : begun));
         proxies.checkUnchanged();
+        if (!this.#graph.isOpen) scope.failure ??= this.#graph.auditIdle();
         return copied;
       });
       // The view may have caught it.

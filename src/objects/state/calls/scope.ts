@@ -21,6 +21,8 @@ export interface Scope {
   readonly context: CallContext & {
     readonly erases?: boolean;
     readonly report?: Report;
+    /** Whether a run still holds the object as a row, or a part of one. */
+    readonly holdsAsRow?: ((object: object) => boolean) | undefined;
     onBroken?(error: unknown): void;
   };
   ended: boolean;

@@ -1,4 +1,4 @@
-/** In development, each write that tracking cannot be sure to see fails its call. */
+/** Each write that tracking cannot be sure to see fails its call. */
 import { afterEach, expect, test, vi } from "vitest";
 import { replicated, served } from "../../../entries/client.ts";
 import { simulate } from "../../../entries/testing.ts";
@@ -39,20 +39,15 @@ const nativeSet = (map: Map<string, number>, key: string): unknown => Map.protot
 
 afterEach(() => void vi.unstubAllEnvs());
 
-test("a write through a kept reference to an object that the state has copied fails, and names its path", () => {
-  const call = board();
-  const users = Array.from({ length: 1000 }, () => ({ score: 0 }));
-  call((self) => self.users.push(...users));
-  expect(call(() => users[500]!.score++)).toContain("this.users.500.score would be lost");
-  expect(call((self) => self.users[500]!.score++)).toBeNull();
-});
-
-test("an object that the state has copied may change if it is stored again, or its copy was removed", () => {
-  const [call, user] = [board(), { score: 0 }];
-  for (const score of [1, 2])
-    expect(call((self) => self.users.push(Object.assign(user, { score })))).toBeNull();
-  call((self) => (self.users = []));
-  expect(call(() => user.score++)).toBeNull();
+test("in production, comparing large typed arrays is spread over calls, and still finds a write", () => {
+  const [call, bytes] = [board({ guard: false }), new Uint8Array(2 ** 18)];
+  call((self) => (self.bytes = bytes));
+  call(() => undefined);
+  const errors = Array.from({ length: 12 }, (_, at) => call(() => at === 0 && bytes.fill(1)));
+  expect(errors.filter((error) => error !== null)).toEqual([
+    expect.stringContaining("typed array would be lost"),
+  ]);
+  expect(errors[0]).toBeNull();
 });
 
 test.each<[string, (kept: Board) => unknown]>([
@@ -89,18 +84,21 @@ test.each([
   [{ npm_lifecycle_event: "dev" }, true],
   [{ npm_lifecycle_event: "test:unit" }, true],
   [{ NODE_TEST_CONTEXT: "child-v8" }, true],
-])("with the environment %j, calls are audited: %s", (variables: Record<string, string>, isAudited) => {
-  for (const name of ["NODE_ENV", "npm_lifecycle_event", "NODE_TEST_CONTEXT"])
-    vi.stubEnv(name, variables[name]);
-  const user = { score: 0 };
-  const fails = (call: ReturnType<typeof board>): boolean => (
-    call((self) => self.users.push(user)),
-    call(() => user.score++) !== null
-  );
-  expect([fails(board()), fails(board({ guard: false }))]).toEqual([isAudited, false]);
-});
+])(
+  "with the environment %j, native writes are audited: %s",
+  (variables: Record<string, string>, isAudited) => {
+    for (const name of ["NODE_ENV", "npm_lifecycle_event", "NODE_TEST_CONTEXT"])
+      vi.stubEnv(name, variables[name]);
+    const fails = (call: ReturnType<typeof board>): boolean => {
+      let kept!: Board["scores"];
+      call((self) => (kept = self.scores));
+      return call(() => nativeSet(kept, "ada")) !== null;
+    };
+    expect([fails(board()), fails(board({ guard: false }))]).toEqual([isAudited, false]);
+  },
+);
 
-test("a simulation audits both kinds of class, and a refused call harms neither copies nor the next call", () => {
+test("both kinds of class refuse a write to an original, and that harms neither copies nor the next call", () => {
   let latest: User;
   class Table {
     users: User[] = [];
@@ -124,7 +122,9 @@ test("a simulation audits both kinds of class, and a refused call harms neither 
     const copy = await db.copies.open("table");
     for (const { call } of [db.owned.get("table"), copy]) {
       await call.add();
-      await expect(call.win()).rejects.toThrow("this.users.0.score would be lost");
+      await expect(call.win()).rejects.toThrow(
+        call === copy.call ? "this.users.0.score would be lost" : "Kvorum freezes",
+      );
       await call.count();
     }
     const other = await (await connect()).copies.open("table");

@@ -1,6 +1,7 @@
 /**
- * Finds every write that tracking cannot be sure to see, by comparing all mirrors and all originals after each call.
- * That costs the size of the state, so only development, tests and simulations have it.
+ * Finds the writes that neither a proxy nor freezing can refuse, by comparing after each call. In production it has only
+ * typed arrays, and compares them as often as a fixed cost for each call allows. In development, tests and simulations
+ * it is *thorough*: it also has the other mirrors, and the originals of a replicated state, and compares all each time.
  */
 import { isSame } from "../../../core/algorithms/field-watch.ts";
 import { hasSignOfDevelopment } from "../../../client/development.ts";
@@ -10,7 +11,7 @@ import { refusal } from "../errors.ts";
 import { isWritten, type Mirrors, resetMirror } from "../parts/mirrors.ts";
 import { type Members, type Part, partOf, putMember, replaceElements } from "../parts/part.ts";
 import { pathTo } from "../patches/walks.ts";
-import { bytesIn } from "../values/binary.ts";
+import { bytesIn, sameMemory } from "../values/binary.ts";
 import type { Path } from "../values/storable.ts";
 import type { Copies } from "./relinking.ts";
 import { contentsOf } from "./transient.ts";
@@ -22,6 +23,14 @@ const THROUGH_ORIGINAL =
 const THROUGH_MIRROR =
   "past its own methods, or through a reference from outside the call. Reach it through this in each call, and call its methods directly";
 
+const CHANGED_BYTES =
+  "A write to a typed array would be lost. It was made in this call or before it, to a row in read-only code, or to an " +
+  "array that an earlier call has stored or read. Look it up through this in the call that changes it, or change a copy.";
+
+/** What each call compares on average in production, where an array counts as `BYTES_PER_ARRAY` more than its length. */
+const BYTES_PER_CALL = 64 * 1024;
+const BYTES_PER_ARRAY = 2 * 1024;
+
 type Reached = { has(part: Part): boolean };
 
 interface Original {
@@ -30,6 +39,7 @@ interface Original {
 }
 
 export class Audit {
+  readonly isThorough: boolean;
   /** The methods that it has refused. Copies run a replicated one again, unaudited. */
   readonly refusedMethods = new Set<string | undefined>();
   /**
@@ -44,7 +54,16 @@ export class Audit {
   #kept = 0;
   #found: { readonly part: Part; readonly step: Path; readonly how: string } | null = null;
 
-  constructor(isReplicated: boolean) {
+  /** The typed arrays that runs have let go, with their bytes. Held weakly, since most are never used again. */
+  readonly #bytes = new WeakMap<ArrayBufferView, Uint8Array>();
+  #arrays: WeakRef<ArrayBufferView>[] = [];
+  #hasChangedBytes = false;
+  /** What comparing all costs, and what calls have saved up for that. */
+  #cost = 0;
+  #credit = 0;
+
+  constructor(isReplicated: boolean, isThorough: boolean) {
+    this.isThorough = isThorough;
     this.#isReplicated = isReplicated;
   }
 
@@ -52,6 +71,16 @@ export class Audit {
   addMirror(part: Part): void {
     if (part.raw === part.proxy) part.raw = part.copy().raw;
     this.#mirrors.add(part);
+    if (part.kind === "bytes") this.#cost += costOf(part.raw as Uint8Array);
+  }
+
+  addBytes(array: ArrayBufferView): void {
+    // Storing it again does not excuse a change, which the place that had it first would miss.
+    if (this.#bytes.has(array)) return;
+    this.#bytes.set(array, bytesIn(array).slice());
+    this.#arrays.push(new WeakRef(array));
+    this.#cost += costOf(array);
+    this.#credit += costOf(array);
   }
 
   addOriginals(copies: Copies | undefined): void {
@@ -98,19 +127,35 @@ export class Audit {
 
   /** Takes back what has been written to a proxy that no call is tracking. */
   compareMirror(part: Part): void {
-    if (!isWritten(part)) return;
+    if ((!this.isThorough && part.kind !== "bytes") || !isWritten(part)) return;
     if (![...this.#aborted.keys()].some((mirrors) => mirrors.has(part)))
       this.#found ??= { part, step: changedStep(contentsOf(part.raw), part.proxy), how: THROUGH_MIRROR };
     resetMirror(part);
   }
 
   /** `own` are the mirrors of the call that ends, and `others` those of generators, which commit their own writes. */
-  compareMirrors(own: Mirrors | null, others: readonly Mirrors[]): void {
+  compareMirrors(own: Mirrors | null, others: () => readonly Mirrors[]): void {
+    if (!this.isThorough && (this.#credit += BYTES_PER_CALL) < this.#cost) return;
+    this.#credit = this.#cost = 0;
+    const ofOthers = others();
     for (const part of this.#mirrors) {
-      if (part.references === 0 || others.some(({ reached }) => reached.has(part))) continue;
-      if (own?.isSureToFind(part) !== true) this.compareMirror(part);
+      if (part.references === 0) continue;
+      if (part.kind === "bytes") this.#cost += costOf(part.raw as Uint8Array);
+      if (!ofOthers.some(({ reached }) => reached.has(part)) && own?.isSureToFind(part) !== true)
+        this.compareMirror(part);
     }
     for (const [mirrors, hasEnded] of this.#aborted) if (hasEnded) this.#aborted.delete(mirrors);
+    this.#arrays = this.#arrays.filter((ref) => this.#compareBytes(ref.deref()));
+  }
+
+  /** Returns whether the array is still to be watched. */
+  #compareBytes(array: ArrayBufferView | undefined): boolean {
+    // An empty one may have been transferred.
+    if (array === undefined || array.byteLength === 0) return false;
+    this.#cost += costOf(array);
+    if (sameMemory(bytesIn(array), this.#bytes.get(array)!)) return true;
+    this.#bytes.set(array, bytesIn(array).slice());
+    return (this.#hasChangedBytes = true);
   }
 
   /** A call may change an original that it stores anew, as one of its `copies`. */
@@ -120,24 +165,26 @@ export class Audit {
       if (part.references === 0 || copies?.has(original) === true) continue;
       if (isSame(contents, contentsOf(original))) continue;
       this.#found ??= { part, step: changedStep(contents, original), how: THROUGH_ORIGINAL };
-      // A replicated call is tried several times, and has to fail each time. In a server, a dependency may own the
-      // object.
-      if (this.#isReplicated) refill(original, contents);
-      else entry.contents = contentsOf(original);
+      // The call is tried several times, and has to fail each time.
+      refill(original, contents);
     }
   }
 
   /** The refusal for the first write that was found since the last time. */
   takeRefusal(root: Part): KvorumError | undefined {
-    if (this.#found === null) return undefined;
-    const { part, step, how } = this.#found;
-    this.#found = null;
+    const [found, hasChangedBytes] = [this.#found, this.#hasChangedBytes];
+    [this.#found, this.#hasChangedBytes] = [null, false];
+    if (found === null)
+      return hasChangedBytes ? refusal(new KvorumError("bad-request", CHANGED_BYTES)) : undefined;
+    const { part, step, how } = found;
     const path = ["this", ...pathTo(root, part), ...step].map(String).join(".");
     const problem = `A write to ${path} would be lost. It was made in this call or since the last, ${how}.`;
     // Other copies skip a call only if its caller's guard has refused it with this code.
     return refusal(new KvorumError(this.#isReplicated ? "nondeterministic" : "bad-request", problem));
   }
 }
+
+const costOf = ({ byteLength }: ArrayBufferView): number => BYTES_PER_ARRAY + byteLength;
 
 function entriesIn(contents: ArrayLike<unknown>): Map<unknown, unknown> {
   const count = contents.length / 2;

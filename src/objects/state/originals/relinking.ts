@@ -120,6 +120,8 @@ function replaceIn(
     if (isObject(key) && replacement(key) !== key) changesKeys = true;
     if (isObject(value) && replacement(value) !== value) changed.push([key, replacement(value)]);
   }
+  // Such as a collection in a cached row, whose methods would throw.
+  if (Object.hasOwn(holder, "delete") && Object.isFrozen(holder)) return changesKeys || changed.length > 0;
   if (changesKeys) {
     // Filled anew, to keep the order.
     const all = [...entriesOf(holder)];

@@ -3,7 +3,7 @@
  * helper in such a field would be left with the original, and writes through it would be lost.
  *
  * References that can be seen are pointed at the copy. Where one may be hidden, as in a closure, a bounded
- * number of originals is compared around each call, which fails if it has changed one.
+ * number of the originals that are not frozen is compared around each call, which fails if it has changed one.
  */
 import { type FieldUsage, FieldWatch, isSame } from "../../../core/algorithms/field-watch.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -69,16 +69,9 @@ export class TransientLinks {
     this.#before = this.#contents();
   }
 
-  /** For a reader of this field: returns what tells whether an original has changed since, if it may hide any. */
-  watchReader(name: unknown): (() => boolean) | undefined {
-    if (!this.#opaque.has(name)) return undefined;
-    const contents = this.#contents();
-    return () => contents.some(([original, before]) => !isSame(before, contentsOf(original)));
-  }
-
   #contents(): Contents[] {
     return this.#watched
-      .filter(([kept, part]) => part.references > 0 && kept !== part.proxy)
+      .filter(([kept, part]) => part.references > 0 && kept !== part.proxy && Object.isExtensible(kept))
       .map(([original]) => [original, contentsOf(original)]);
   }
 

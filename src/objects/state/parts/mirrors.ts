@@ -2,8 +2,7 @@
  * Finds the writes that go past a proxy: to the elements of a typed array, or as `Map.prototype.set.call(map)`.
  * Such a proxy mirrors the contents of its part, and is compared with them after each call that has reached it.
  */
-import { sameBytes } from "../../../core/bytes.ts";
-import { bytesIn } from "../values/binary.ts";
+import { bytesIn, sameMemory } from "../values/binary.ts";
 import { Change, type Part } from "./part.ts";
 import { Usage } from "./usage.ts";
 
@@ -74,7 +73,7 @@ const isCollection = ({ kind }: Part): boolean => kind === "map" || kind === "se
 /** Compares all of a proxy with its contents. */
 export function isWritten(part: Part): boolean {
   const { kind, raw, proxy } = part;
-  if (kind === "bytes") return !sameBytes(raw as Uint8Array, bytesIn(proxy as ArrayBufferView));
+  if (kind === "bytes") return !sameMemory(raw as Uint8Array, bytesIn(proxy as ArrayBufferView));
   if (kind === "date") return !Object.is((proxy as Date).getTime(), (raw as Date).getTime());
   return collectionDiffers(part, null);
 }

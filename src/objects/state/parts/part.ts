@@ -13,7 +13,9 @@ export interface Tracker {
   readonly layout: { readonly computed?: ReadonlyMap<unknown, unknown> | null };
   readonly isOpen: boolean;
   readonly needsReload: boolean;
-  readonly audit: { addMirror(part: Part): void } | null;
+  readonly audit: { readonly isThorough: boolean } | null;
+  /** For a new mirror, which is still empty. */
+  addMirror(part: Part): void;
   /** The view that is running. It hears of each member of the instance that is used. */
   readonly view: { onField(name: unknown): void } | null;
   /** Hears of each slot that is used through a live proxy. */

@@ -34,7 +34,7 @@ export function newPart(
     );
     // A property would stay on this copy's proxy, and be missing from a restored one.
     Object.preventExtensions(part.proxy);
-    tracker.audit?.addMirror(part);
+    tracker.addMirror(part);
     return part;
   }
   if (type !== "") {
@@ -49,7 +49,7 @@ export function newPart(
   const part = new Part(tracker, id, kind, raw, raw);
   // Not extensible, so that `map[key] = value` throws instead of being lost.
   Object.preventExtensions(Object.defineProperties(raw, OVERRIDES[kind]));
-  tracker.audit?.addMirror(part);
+  tracker.addMirror(part);
   return part;
 }
 
@@ -203,7 +203,9 @@ function used(proxy: object, key: unknown = ALL_KEYS): Usage | undefined {
   const part = partOf(proxy);
   const usage = part?.tracker.usageOf(part);
   usage?.onMember();
-  return usage !== undefined && (isLarge(part!) || part!.tracker.audit !== null) ? usage : undefined;
+  return usage !== undefined && (isLarge(part!) || part!.tracker.audit?.isThorough === true)
+    ? usage
+    : undefined;
 }
 
 /** As `used`. Returns the key as it is stored: maps and sets turn -0 into 0. */

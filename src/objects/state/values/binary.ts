@@ -1,5 +1,5 @@
 /** Typed arrays and `Buffer`, which are all stored as their bytes and the name of their type. */
-import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString, sameBytes } from "../../../core/bytes.ts";
 import { storedType } from "./old-data/old-calls.ts";
 
 const TYPED_ARRAY = /^((Int|Uint)(8|16|32)|Uint8Clamped|Float(32|64)|Big(Int|Uint)64)Array$/;
@@ -17,6 +17,12 @@ export function binaryTypeOf(value: object): string | undefined {
 /** Shares the memory of `view`. */
 export const bytesIn = (view: ArrayBufferView): Uint8Array =>
   new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+
+/** As `sameBytes`, and many times faster for long arrays where there is a `Buffer`. */
+export function sameMemory(one: Uint8Array, other: Uint8Array): boolean {
+  const native = Reflect.get(globalThis, BUFFER) as { compare(...both: Uint8Array[]): number } | undefined;
+  return native === undefined || one.length < 64 ? sameBytes(one, other) : native.compare(one, other) === 0;
+}
 
 /** `bytes` must fill their buffer. Where there is no `Buffer`, as in web pages, one stays a `Uint8Array`. */
 export function viewOf(type: string, bytes: Uint8Array): ArrayBufferView {

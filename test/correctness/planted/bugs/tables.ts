@@ -54,8 +54,8 @@ export const TABLE_BUGS: readonly PlantedBug[] = [
     name: "stored-object-is-not-followed",
     breaks: "A change of an object after `set` is not stored.",
     file: "tables/held-rows.ts",
-    find: `if (contents.length > 0)`,
-    replace: `if (contents.length > 0 && decoded !== null)`,
+    find: `const contents = contentsOf(value);`,
+    replace: `if (old?.value !== value) return; const contents = contentsOf(value);`,
     scenarios: ["object-tables"],
   },
   {

@@ -8,7 +8,6 @@ import type { Triggers } from "../../tables/triggers/draft.ts";
 import { eraseTables } from "../../tables/triggers/erased-state.ts";
 import { copyOf } from "../../tables/catalog.ts";
 import type { TableDraft } from "../../tables/draft.ts";
-import { ReleasedRows } from "../../tables/late-changes.ts";
 import { IndexWaits } from "./index-waits.ts";
 import { withOwedMigrations } from "../../tables/passes.ts";
 import { Revisions } from "../../tables/revisions.ts";
@@ -35,7 +34,7 @@ export class ObjectTables {
   readonly waits: IndexWaits;
   readonly generators = new Set<RowObjects>();
   changes = 0;
-  readonly released: ReleasedRows | null;
+  readonly holders = new Set<RowObjects>();
   readonly #loaded: LoadedState;
 
   /** Null for an object that neither declares nor stores any. */
@@ -58,13 +57,21 @@ export class ObjectTables {
     this.backend = object.backend;
     this.declared = withOwedMigrations(declared, loaded.tables, object.backend.definition.version);
     this.waits = new IndexWaits(object.host.caller.driver.clock.now());
-    this.released = loaded.state.graph.audit && new ReleasedRows();
     this.revisions = new Revisions(activation, {
       isEmpty: () => object.queue.length === 0,
       predictKeys: (keys) => predictKeys(object.runner.running?.task, object.queue.calls, keys),
     });
     this.upkeep = new TableMaintenance(activation, this.revisions, declared, triggers);
     this.#loaded = loaded;
+  }
+
+  readonly holds = (object: object): boolean => {
+    for (const holder of this.holders) if (holder.holds(object)) return true;
+    return false;
+  };
+
+  letGo(objects: Iterable<object>): void {
+    this.#loaded.state.graph.letGo(objects, this.holds);
   }
 
   /** Notes in `fields` what a run has written. If that is refused, it throws, and has changed nothing. */
