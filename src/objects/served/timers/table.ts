@@ -1,5 +1,6 @@
 /** The stored timers of one object. */
 import type { Alarm } from "../../../api/objects/served.ts";
+import { countWhile } from "../../../core/algorithms/search.ts";
 import { type Records, recordsIn } from "../base/records.ts";
 import type { StoredFields } from "../base/fields.ts";
 import type { Recurrence } from "./due-times.ts";
@@ -30,7 +31,7 @@ export interface Timer extends Alarm {
   /** The signature of the method in the class that set the timer, if it has arguments. */
   readonly signature?: string | undefined;
   readonly schedule?: Recurrence;
-  /** The end of the method that has set it, if its time had passed by then. */
+  /** The end of the method that has set it, if its time had passed by then. It is not stored. */
   readonly setAt?: number | undefined;
   /** The id of the refused message whose `onRefused` this runs. Such a timer is not the user's. */
   readonly refused?: number;
@@ -73,8 +74,8 @@ export class TimerTable {
   readonly #timers = new Map<string, Timer>();
   /** Null until there is one, as in most objects. */
   #endings: Set<Timer> | null = null;
-  /** Undefined: to be searched. */
-  #nextNamed: Timer | null | undefined;
+  /** In the order in which they are to run. */
+  readonly #sorted: Timer[] = [];
 
   constructor(records: Records, stored: StoredFields, alarm: Alarm | null) {
     this.#records = records;
@@ -85,10 +86,7 @@ export class TimerTable {
 
   /** The earliest but for the alarm. */
   get nextNamed(): Timer | null {
-    if (this.#nextNamed !== undefined) return this.#nextNamed;
-    let next: Timer | null = null;
-    for (const timer of this.#timers.values()) if (timer.name !== ALARM) next = earlier(next, timer);
-    return (this.#nextNamed = next);
+    return this.#sorted.find(({ name }) => name !== ALARM) ?? null;
   }
 
   /** The ids of the named timers. Undefined if there are none, or too many to write with each commit. */
@@ -98,7 +96,7 @@ export class TimerTable {
   }
 
   get next(): Timer | null {
-    return this.alarm === null ? this.nextNamed : earlier(this.nextNamed, this.#timers.get(ALARM)!);
+    return this.#sorted[0] ?? null;
   }
 
   get endings(): Timer[] {
@@ -112,7 +110,7 @@ export class TimerTable {
 
   /** The earliest but for those with these ids. */
   nextExcept(ids: ReadonlySet<string>): Timer | null {
-    return [...this.#timers.values()].filter(({ id }) => !ids.has(id)).reduce<Timer | null>(earlier, null);
+    return this.#sorted.find(({ id }) => !ids.has(id)) ?? null;
   }
 
   get(name: string): Timer | undefined {
@@ -133,7 +131,7 @@ export class TimerTable {
     this.remove(name);
     this.#insert(timer);
     if (name === ALARM) this.alarm = { at, id, failures };
-    else this.#records.put("timer", id, timer);
+    else this.#records.put("timer", id, timer.setAt === undefined ? timer : { ...timer, setAt: undefined });
   }
 
   remove(name: string): void {
@@ -142,7 +140,8 @@ export class TimerTable {
     this.#timers.delete(name);
     this.#endings?.delete(timer);
     this.#count(timer, -1);
-    if (timer === this.#nextNamed) this.#nextNamed = undefined;
+    const first = countWhile(this.#sorted, (other) => compareTimers(other, timer) < 0);
+    this.#sorted.splice(this.#sorted.indexOf(timer, first), 1);
     if (name === ALARM) this.alarm = null;
     else this.#records.remove("timer", timer.id);
   }
@@ -156,8 +155,11 @@ export class TimerTable {
     this.#timers.set(timer.name, timer);
     if (timer.ending !== undefined) (this.#endings ??= new Set()).add(timer);
     this.#count(timer, 1);
-    if (this.#nextNamed !== undefined && timer.name !== ALARM)
-      this.#nextNamed = earlier(this.#nextNamed, timer);
+    this.#sorted.splice(
+      countWhile(this.#sorted, (other) => compareTimers(other, timer) <= 0),
+      0,
+      timer,
+    );
   }
 
   #count(timer: Timer, sign: 1 | -1): void {
@@ -166,6 +168,3 @@ export class TimerTable {
     this.length += sign * timer.args.length;
   }
 }
-
-const earlier = (first: Timer | null, second: Timer): Timer =>
-  first !== null && compareTimers(first, second) <= 0 ? first : second;
