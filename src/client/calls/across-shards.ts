@@ -40,7 +40,7 @@ export async function writeAcross(
     ...guards.map((guard) => ({ keyspace: null, key: guard.args[0]! })),
     ...keys.map((key) => ({ keyspace, key })),
   ];
-  const replies = await caller.write(
+  const replies = await caller.writeOnce(
     { kind: "shards", keys: placed, decider: keys[0]! },
     { kind: "transaction", mode: "atomic", watched: [], calls: [...guards, { name, args }] },
     kind,

@@ -79,6 +79,7 @@ export class Caller {
     operation: ClientOperation,
     options: ReadOptions & OfQuorum & OfClosed & Pick<CallSpec, "isUrgent"> = {},
   ): Promise<Reply> {
+    if (!this.#isOfServer) contexts.rerun?.()?.onRead(target);
     const { hedgeAfter } = "hedgeAfter" in options ? options : this.#defaults;
     const merging = this.#mergingKeyspace(target);
     if (merging !== null) {
@@ -112,6 +113,21 @@ export class Caller {
         isUrgent: options.isUrgent === true,
       },
       merging ? null : (timeout) => this.read(target, operation, { ...options, timeout }),
+    );
+  }
+
+  /** For a write that the user's code has asked for. A caller that awaits first looks `rerun` up before that. */
+  writeOnce(
+    target: Target,
+    operation: ClientOperation,
+    kind: WriteKind,
+    options: WriteOptions = {},
+    rerun = contexts.rerun?.(),
+  ): Promise<Reply> {
+    if (rerun === undefined || kind === "harmless") return this.write(target, operation, kind, options);
+    const takesKey = this.#mergingKeyspace(target) === null;
+    return rerun.write({ target, operation, kind, options, takesKey }, (keyed) =>
+      this.write(target, operation, kind, keyed),
     );
   }
 

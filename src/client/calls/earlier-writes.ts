@@ -2,8 +2,8 @@ import { KvorumError } from "../../core/errors.ts";
 import { contexts, type PendingWrites } from "../process/contexts.ts";
 
 /**
- * Sends a request of the user's code. In a method of a class with `batchWrites`, it first waits for the writes of earlier
- * calls. Upkeep, such as the renewal of a lease, must not wait, so the driver cannot do this for all requests.
+ * Sends a request of the user's code. In a served method, it may first have to wait for a commit, as with
+ * `batchWrites`. Upkeep, such as the renewal of a lease, must not wait, so the driver cannot do this for all requests.
  */
 export function afterEarlierWrites<R>(
   send: () => Promise<R>,

@@ -19,12 +19,21 @@ import type { Values } from "../schema/values.ts";
 import { type ChannelConnection, connectionOf } from "./connection.ts";
 import { publisherOf } from "./publisher.ts";
 import { type SubscribeOptions, Subscription } from "./subscription.ts";
+import { contexts } from "../process/contexts.ts";
 
 const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = {
   pattern: "match glob prefix topic topics",
   signal: BOUNDS.signal,
   bufferBytes: "bufferSize highWaterMark",
 };
+
+export const AT_COMMIT: unique symbol = Symbol("at the commit of a call");
+
+/** A channel in `writes(db)`. Its messages are published after the call has committed, at most once. */
+export interface ChannelAtCommit<In> {
+  publish(message: In): void;
+  topic(topic: string): ChannelAtCommit<In>;
+}
 
 export class Channel<In, Out = In> {
   /** What Redis and HTTP clients call it, such as `causal:chat:lobby`. */
@@ -64,9 +73,30 @@ export class Channel<In, Out = In> {
    */
   async publish(message: In, options: Bounds = {}): Promise<number> {
     checkOptions(options, BOUNDS);
+    contexts.rerun?.()?.refuse("publish()", "Publish through writes(db)");
+    return this.#publish(this.#values.encode(message), options);
+  }
+
+  #publish(message: Uint8Array | Promise<Uint8Array>, options: Bounds): Promise<number> {
     const { timeout = this.#caller.defaultTimeout, signal } = options;
-    const publisher = publisherOf(this.#connection, this.#prefix);
-    return publisher.publish(encodeText(this.name), this.#values.encode(message), timeout, signal);
+    return publisherOf(this.#connection, this.#prefix).publish(
+      encodeText(this.name),
+      message,
+      timeout,
+      signal,
+    );
+  }
+
+  [AT_COMMIT](later: (publish: () => Promise<number>) => void): ChannelAtCommit<In> {
+    return {
+      publish: (message) => {
+        const encoded = this.#values.encode(message);
+        // A schema's rejection of the message fails the publishing, if it comes to that.
+        if (encoded instanceof Promise) encoded.catch(() => undefined);
+        later(() => this.#publish(encoded, {}));
+      },
+      topic: (topic) => this.topic(topic)[AT_COMMIT](later),
+    };
   }
 
   /** Subscribes to this channel, or with `pattern` to its matching topics. Starts at once: see `started`. */

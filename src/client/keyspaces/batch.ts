@@ -55,7 +55,7 @@ export function batchResults<const Batch extends readonly Operation<unknown>[]>(
 export async function watchedBy(
   caller: Caller,
   names: Names,
-  versions: BatchOptions["ifVersions"] = {},
+  versions: BatchOptions["ifVersions"],
   { timeout, signal, idempotencyKey }: WriteOptions,
 ): Promise<readonly WatchedKey[] | null> {
   if (idempotencyKey !== undefined && Object.values(versions).includes(null)) {

@@ -43,6 +43,7 @@ import {
   scanned,
   type ScanOptions,
 } from "./scan.ts";
+import { contexts } from "../process/contexts.ts";
 
 /** Operations that every type of data has. */
 export class KeyOperations {
@@ -246,7 +247,9 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     const operations = build(this.#operations);
     for (const operation of operations) operation.checkAsPart();
     if (operations.length === 0) return batchResults(operations, []);
-    const watched = await watchedBy(this.#caller, this.#operations.names, ifVersions, options);
+    const watched = ifVersions
+      ? await watchedBy(this.#caller, this.#operations.names, ifVersions, options)
+      : [];
     if (watched === null) return null;
     // Keys of several groups may share a shard here, and not in a larger cluster.
     if (
@@ -321,8 +324,9 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     options?: WriteOptions,
     kind: WriteKind = "plain",
   ): Promise<R> {
+    const rerun = contexts.rerun?.();
     return this.#single(make, options, WRITE_OPTIONS, (target, command) =>
-      this.#caller.write(target, command, kind, options),
+      this.#caller.writeOnce(target, command, kind, options, rerun),
     );
   }
 
@@ -355,14 +359,16 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     kind: Exclude<WriteKind, "harmless">,
     options?: WriteOptions,
   ): Promise<readonly Reply[] | null> {
+    const rerun = contexts.rerun?.();
     const calls = await commandsOf(operations);
     const keys = [...operations, ...watched].map(({ key }) => key);
     const isHarmless = operations.every(({ write }) => !write);
-    const reply = await this.#caller.write(
+    const reply = await this.#caller.writeOnce(
       { kind: "keys", keyspace: this.name, keys },
       { kind: "transaction", watched, calls },
       isHarmless ? "harmless" : kind,
       options,
+      rerun,
     );
     return reply instanceof NullArray ? null : arrayOf(reply);
   }

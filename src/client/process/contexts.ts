@@ -2,6 +2,7 @@
  * Chooses the asynchronous context of users' code. Frameworks keep a request's cookies or tenant there, and Kvorum's
  * queues, timers and connections have the context of whichever request happened to start them.
  */
+import type { Rerun } from "../calls/rerun.ts";
 import { logError, notify } from "../user-code.ts";
 import { asyncHooks, promiseHooks } from "./modules.ts";
 
@@ -13,8 +14,10 @@ interface Shared {
   clean: InContext;
   /** Set by the simulator, whose code has to stay in its simulated process. */
   carry?: <R>(body: () => R) => () => R;
-  /** Set by a server of a class with `batchWrites`. Returns the writes that a request of the running code must follow. */
+  /** Set by a server of objects. Returns the writes that a request of the running code must follow. */
   earlierWrites?: () => PendingWrites | undefined;
+  /** Set by a server of objects. Returns undefined unless the writes of the running code must be kept from repeating. */
+  rerun?: () => Rerun | undefined;
 }
 
 /** Calls back once their commit has ended. */

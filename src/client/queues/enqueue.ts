@@ -10,6 +10,7 @@ import { type Declared, RemoteQueue } from "./remote.ts";
 import { checkJobOptions, JOB_OPTIONS } from "./option-names.ts";
 import { checkOptions } from "../calls/check-options.ts";
 import * as queueCalls from "../../api/types/queue/calls.ts";
+import { contexts } from "../process/contexts.ts";
 
 type Encoding<In> = Pick<Declared<In, unknown, never>, "values" | "defaults">;
 
@@ -88,6 +89,7 @@ export async function enqueue<In>(
   jobs: readonly NewJob<In>[],
   options?: WriteOptions,
 ): Promise<Enqueued[]> {
+  const rerun = contexts.rerun?.();
   const all = encoded(encoding, jobs);
   const parts = partsOf(all instanceof Promise ? await all : all, ({ data }) => data.length);
   if (parts.length > 1 && options?.idempotencyKey !== undefined)
@@ -97,7 +99,7 @@ export async function enqueue<In>(
     );
   const done: Enqueued[] = [];
   try {
-    for (const part of parts) done.push(...(await remote.write(queueCalls.add(part), options)));
+    for (const part of parts) done.push(...(await remote.writeOnce(queueCalls.add(part), options, rerun)));
   } catch (error) {
     if (done.length === 0 || !(error instanceof KvorumError)) throw error;
     // A definite error would say that nothing was done.

@@ -182,7 +182,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   /** Requeues a dead letter with all its attempts. Returns false if the job is not a dead letter. */
   async retry(id: string, options?: WriteOptions): Promise<boolean> {
     checkOptions(options, WRITE_OPTIONS);
-    return (await this.#remote.write(queueCalls.retry([jobId(id)]), options)).done === 1;
+    return (await this.#remote.writeOnce(queueCalls.retry([jobId(id)]), options)).done === 1;
   }
 
   /** Requeues all dead letters, a thousand at a time. Returns their number. */
@@ -193,7 +193,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   /** Removes a job; a worker that runs it loses its lease. Returns whether it existed. */
   async remove(id: string, options?: WriteOptions): Promise<boolean> {
     checkOptions(options, WRITE_OPTIONS);
-    return (await this.#remote.write(queueCalls.remove([jobId(id)]), options)) === 1;
+    return (await this.#remote.writeOnce(queueCalls.remove([jobId(id)]), options)) === 1;
   }
 
   /**
@@ -207,20 +207,20 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   /** Pauses the queue for all workers; active jobs continue. Returns false if it was already paused. */
   async pause(options?: WriteOptions): Promise<boolean> {
     checkOptions(options, WRITE_OPTIONS);
-    return this.#remote.write(queueCalls.pause(), options);
+    return this.#remote.writeOnce(queueCalls.pause(), options);
   }
 
   /** Hands out jobs again after `pause`. */
   async resume(options?: WriteOptions): Promise<boolean> {
     checkOptions(options, WRITE_OPTIONS);
-    return this.#remote.write(queueCalls.resume(), options);
+    return this.#remote.writeOnce(queueCalls.resume(), options);
   }
 
   /** Sets limits, which are stored with the queue and apply across all workers. */
   async limit(limits: QueueLimits, options?: WriteOptions): Promise<void> {
     checkOptions(limits, QUEUE_LIMITS);
     checkOptions(options, WRITE_OPTIONS);
-    return this.#remote.write(queueCalls.limit(limits), options);
+    return this.#remote.writeOnce(queueCalls.limit(limits), options);
   }
 
   /**
@@ -232,7 +232,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     const { values, defaults } = this.#declared;
     const settings = { ...defaults, ...options };
     const group = optionalNameInQueue(settings.group, "A group");
-    return this.#remote.write(
+    return this.#remote.writeOnce(
       queueCalls.schedule(scheduleName(name), await values.encode(data), { ...settings, group }, Date.now()),
       options,
     );
@@ -241,7 +241,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   /** Removes a schedule, but not the jobs that it added. Returns whether it existed. */
   async unschedule(name: string, options?: WriteOptions): Promise<boolean> {
     checkOptions(options, WRITE_OPTIONS);
-    return this.#remote.write(queueCalls.unschedule(scheduleName(name)), options);
+    return this.#remote.writeOnce(queueCalls.unschedule(scheduleName(name)), options);
   }
 
   /** Lists the schedules. */
@@ -255,7 +255,7 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
     checkOptions(options, WRITE_OPTIONS);
     let done = 0;
     for (let goal = Infinity; done < goal;) {
-      const round = await this.#remote.write(call, options);
+      const round = await this.#remote.writeOnce(call, options);
       done += round.done;
       goal = Math.min(goal, done + round.left);
     }

@@ -5,6 +5,7 @@ import type { JobSettings } from "../../api/types/queue/calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
+import type { Rerun } from "../calls/rerun.ts";
 import type { Names } from "../schema/names.ts";
 import type { Target } from "../machine/call.ts";
 import type { Values } from "../schema/values.ts";
@@ -49,6 +50,13 @@ export class RemoteQueue {
 
   write<R>(call: Call<R>, options?: WriteOptions): Promise<R> {
     return this.caller.write(this.#target, this.#command(call), "plain", options).then(call.decode);
+  }
+
+  /** For a write that the user's code has asked for. */
+  writeOnce<R>(call: Call<R>, options?: WriteOptions, rerun?: Rerun): Promise<R> {
+    return this.caller
+      .writeOnce(this.#target, this.#command(call), "plain", options, rerun)
+      .then(call.decode);
   }
 
   /** For a transaction. */

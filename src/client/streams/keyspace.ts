@@ -34,6 +34,7 @@ import {
   type StreamQuery,
   type StreamRange,
 } from "./operations.ts";
+import { contexts } from "../process/contexts.ts";
 
 /** The reads available in transactions. */
 const READS = [...KEY_READS, "size", "range", "pending"] as const;
@@ -166,9 +167,10 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     const { name, args, decode } = streamCalls.take(inside, memberOf(options), atATime(limit));
     const once = (): Promise<StreamEntry<Out>[]> =>
       this.caller
-        .write(this.#target(inside), { kind: "command", name, args }, "conditional", options)
+        .writeOnce(this.#target(inside), { kind: "command", name, args }, "conditional", options)
         .then((reply) => this.operations.decoded(decode(reply)));
     if (wait === 0) return once();
+    contexts.rerun?.()?.refuse("A take that waits", "Leave wait out");
     const waiting = {
       key: inside,
       line: `group ${group}`,

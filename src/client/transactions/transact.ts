@@ -14,6 +14,7 @@ import { AttemptLimits } from "./attempt-limits.ts";
 import { Attempt, type CommitSender, type Snapshot } from "./attempt.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "./scope.ts";
 import { Turns } from "./turns.ts";
+import { contexts } from "../process/contexts.ts";
 
 export interface TransactionOptions {
   /** Milliseconds for all attempts together; at most ten minutes. Default 30 000. */
@@ -53,6 +54,8 @@ export async function transact<Tx, R>(
   const limits = new AttemptLimits(caller, options);
   const { clock, random } = caller.driver;
   const turns = new Turns(caller);
+  // A commit that is sent in another way ends a job, and so cannot repeat.
+  const rerun = send === undefined ? contexts.rerun?.() : undefined;
   let snapshot: Snapshot | null = null;
   try {
     for (let made = 1; ; made++) {
@@ -63,6 +66,8 @@ export async function transact<Tx, R>(
         limits,
         () => body(viewOf(caller, attempt) as Tx, attempt.scope(keyspace)),
         () => {
+          if (attempt.writes)
+            rerun?.refuse("A transaction", "Make its writes through writes(db), or in a job");
           // Yield to waiters only if another run is possible: they may belong to a dead client.
           const yields = turns.areOffered && limits.leavesRoomFor(3 * (clock.now() - began));
           return attempt.commit(fence, turns, yields, send);

@@ -51,7 +51,7 @@ export class GeneratorRun {
     const copyOf = (original: unknown): unknown => this.#originals.copyOf(original);
     this.#scope =
       beforeWrite === null
-        ? { context, ended: false, state: graph, isReadOnly: true }
+        ? { method: call.method, context, ended: false, state: graph, isReadOnly: true }
         : {
             method: call.method,
             context,

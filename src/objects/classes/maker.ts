@@ -1,4 +1,5 @@
 /** A running served method, as the maker of calls of other objects. */
+import type { Rerun } from "../../client/calls/rerun.ts";
 import { currentScope } from "../state/calls/scope.ts";
 
 /** Equal in every run of the method, so that the called object runs the call once. */
@@ -9,7 +10,14 @@ export interface MadeCall {
   readonly stamp: number;
 }
 
+export interface CallKeys {
+  /** The idempotency key for a call that may write. Throws `bad-request` if it needs one, and none is `given`. */
+  keyOfCall(keyspace: string, object: string, method: string, given: string | undefined): string | undefined;
+}
+
 export interface CallMaker {
+  /** Undefined where writes may repeat, or cannot. */
+  readonly rerun: (Rerun & CallKeys) | undefined;
   readonly onBehalfOf: string | undefined;
   /**
    * Numbers the method's next call of an object, and resolves when that call may leave. Rejects with

@@ -313,7 +313,7 @@ export class ObjectState<T extends object = object> {
     bounded = (result: PromiseLike<unknown>): unknown => result,
   ): Promise<Applied> {
     const graph = this.#graph;
-    const scope: Scope = { context, ended: false, state: graph, isReadOnly: true };
+    const scope: Scope = { method, context, ended: false, state: graph, isReadOnly: true };
     const pin = graph.pin();
     try {
       const proxies = new PinnedProxies(pin);

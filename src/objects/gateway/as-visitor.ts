@@ -2,7 +2,7 @@
  * `app.as`: the client of a page, connected to its gateway within the process. So both get the same from the same
  * code.
  */
-import { captureContext } from "../../client/process/contexts.ts";
+import { captureContext, contexts } from "../../client/process/contexts.ts";
 import { inTime } from "../../client/user-code.ts";
 import { ownCopy } from "./read-view.ts";
 import { connectPage } from "../page/connect.ts";
@@ -80,7 +80,16 @@ export function asVisitor(connections: PageConnections, visitor: Visitor): AsVis
     const at = (page: AnyPage): PageObject => page.keyspaces[keyspace]!.get(...(names as [string]));
     return {
       get call() {
-        return at(key ? (keyed ??= connect(key)) : (caller ??= connect())).call;
+        const { call } = at(key ? (keyed ??= connect(key)) : (caller ??= connect()));
+        const rerun = key ? undefined : contexts.rerun?.();
+        if (rerun === undefined) return call;
+        const { definition } = connections.core.exposed(keyspace);
+        return new Proxy(call, {
+          get: (calls, method: string) =>
+            definition.has(method) && !definition.isReadOnly(method)
+              ? () => rerun.refuse(`The call ${method}() through app.as`, "Give it an idempotencyKey")
+              : Reflect.get(calls, method),
+        });
       },
       read: () => readOnce((page) => at(page).read()).then(ownCopy),
     };

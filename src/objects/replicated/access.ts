@@ -27,6 +27,7 @@ import { outcomeFor } from "./replica/run.ts";
 import { type Lease, SharedCopies } from "./shared-copies.ts";
 import { tagOf } from "./storage/replies.ts";
 import { checkedName } from "./storage/store.ts";
+import { withKey } from "./keyed-call.ts";
 
 const BACKOFF: Backoff = { base: 100, cap: 2000 };
 /** Answers that say nothing about a run of the method. */
@@ -41,6 +42,8 @@ const NO_OUTCOME: readonly unknown[] = [
 
 const isNoOutcome = (outcome: Outcome): boolean =>
   typeof outcome !== "string" && outcome.refused === true && NO_OUTCOME.includes(outcome.code);
+
+type Answered<T extends object> = { readonly outcome: Outcome; readonly follower: Follower<T> };
 
 export class ReplicatedAccess<T extends object> implements ObjectAccess, Receiver {
   readonly runsInSender = true;
@@ -85,12 +88,17 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
   async call(call: AccessCall): Promise<CallOutcome> {
     const { name, method, args, caller, allow, id, idempotencyKey: key, timeout, signal } = call;
     if (signal?.aborted === true) throw abortError(signal);
-    const identity: Identity =
-      key === undefined
-        ? ["session", id.origin, id.sequence, id.acknowledged, id.stamp]
-        : ["key", key, 1, 0, 0];
-    const tag: CallTag = allow === undefined ? [identity, caller] : [identity, caller, allow];
-    const [outcome, follower] = await this.#call(name, method, args, tag, timeout);
+    const send = (identity: Identity): Promise<Answered<T>> =>
+      this.#call(
+        name,
+        method,
+        args,
+        allow === undefined ? [identity, caller] : [identity, caller, allow],
+        timeout,
+      );
+    const { outcome, follower } = await (key === undefined
+      ? send(["session", id.origin, id.sequence, id.acknowledged, id.stamp])
+      : withKey(key, send));
     if (typeof outcome === "string") return { ok: true, result: outcome, position: follower.revision };
     if (!isNoOutcome(outcome)) return { ok: false, error: outcome };
     throw outcome.code === "unknown" ? new ForgottenCall(outcome.message) : errorOf(outcome);
@@ -120,14 +128,14 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
       return { kind: "refused", error: recordOf(error) };
     }
     const identity: Identity = ["message", origin, sequence, acknowledged, stamp];
-    const [outcome, { replica }] = await this.#call(
+    const { outcome, follower } = await this.#call(
       object,
       method,
       args,
       tagOf(identity, delivery.onBehalfOf),
     );
     if (typeof outcome === "string") return { kind: "done" };
-    const { replies } = replica.runner;
+    const { replies } = follower.replica.runner;
     if (!isNoOutcome(outcome))
       return { kind: "refused", error: outcome, isLast: replies.lastOf("message", origin) === sequence };
     if (outcome.code !== "unknown") throw errorOf(outcome);
@@ -145,13 +153,16 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
     args: string,
     tag: CallTag,
     timeout: Millis = this.caller.defaultTimeout,
-  ): Promise<[Outcome, Follower<T>]> {
+  ): Promise<Answered<T>> {
     const lease = this.#copies.acquire(name);
     try {
       const follower = await lease.opened;
       const answer = await follower.call({ method, args, tag, timeout, isOptimistic: false });
       const outcome = outcomeFor(tag, answer);
-      return [typeof outcome === "string" ? outcome : withFrames(outcome, answer.thrown), follower];
+      return {
+        outcome: typeof outcome === "string" ? outcome : withFrames(outcome, answer.thrown),
+        follower,
+      };
     } finally {
       lease.release();
     }

@@ -1,5 +1,5 @@
 /** A copy of a replicated object, as the application sees it. */
-import type { CallTag } from "../../api/objects/effects.ts";
+import type { Identity } from "../../api/objects/effects.ts";
 import { keyOfUser } from "../../api/objects/served.ts";
 import { checkOptions, type OptionNames } from "../../client/calls/check-options.ts";
 import { nameText } from "../../client/calls/name-text.ts";
@@ -13,14 +13,16 @@ import { decodeValue } from "../classes/encoding.ts";
 import { currentMaker } from "../classes/maker.ts";
 import type { Calls, StateOf } from "../classes/types.ts";
 import { errorOf } from "../state/errors.ts";
+import type { Outcome } from "./errors.ts";
 import type { Follower } from "./follower/follower.ts";
+import { withKey } from "./keyed-call.ts";
 import { outcomeFor } from "./replica/run.ts";
 import { tagOf } from "./storage/replies.ts";
 
 export interface CopyCallOptions {
   /**
-   * A user's calls of this object with one key take effect once and get the same outcome, from whichever copy, for
-   * 24 hours. At most 256 characters.
+   * A user's calls of this object with one key take effect once and get the same result or `PublicError`, from whichever
+   * copy, for 24 hours. After another error the call runs again. At most 256 characters.
    */
   readonly idempotencyKey?: string;
   /** Replaces the `timeout` with which the copy was opened. */
@@ -62,8 +64,8 @@ export class Copy<T extends object> {
     this.name = name;
     this.#settings = settings;
     this.#follower = follower;
-    this.call = this.#callsOf(false, null);
-    this.optimistic = this.#callsOf(true, null);
+    this.call = this.#callsOf(false);
+    this.optimistic = this.#callsOf(true);
   }
 
   /** The methods with options: `copy.with({ idempotencyKey }).call.pay(5)`. */
@@ -71,12 +73,10 @@ export class Copy<T extends object> {
     checkOptions(options, CALL_OPTIONS);
     const { idempotencyKey, timeout } = options;
     checkTimeout(timeout);
-    const key = idempotencyKey === undefined ? null : nameText(idempotencyKey, "An idempotency key");
-    if (key !== null && (key === "" || key.length > MAX_KEY_LENGTH))
+    const key = idempotencyKey === undefined ? undefined : nameText(idempotencyKey, "An idempotency key");
+    if (key !== undefined && (key === "" || key.length > MAX_KEY_LENGTH))
       throw new KvorumError("bad-request", `An idempotency key has 1 to ${MAX_KEY_LENGTH} characters.`);
-    const tag: CallTag | null =
-      key === null ? null : [["key", keyOfUser(this.#settings.transport.user, key), 1, 0, 0]];
-    return { call: this.#callsOf(false, tag, timeout), optimistic: this.#callsOf(true, tag, timeout) };
+    return { call: this.#callsOf(false, key, timeout), optimistic: this.#callsOf(true, key, timeout) };
   }
 
   /**
@@ -129,24 +129,27 @@ export class Copy<T extends object> {
     return this.#follower.close();
   }
 
-  #callsOf(isOptimistic: boolean, keyed: CallTag | null, given?: Millis): Calls<T> {
-    const { keyspace, definition, clock, requestTimeout } = this.#settings;
+  #callsOf(isOptimistic: boolean, givenKey?: string, given?: Millis): Calls<T> {
+    const { keyspace, definition, transport, clock, requestTimeout } = this.#settings;
     const timeout = given ?? (isOptimistic ? this.#settings.optimisticTimeout : this.#settings.timeout);
     const call = async (method: string, values: readonly unknown[]): Promise<unknown> => {
       const args = definition.encodeCall(method, values);
       // A served method that runs again makes its calls again.
-      const maker = keyed === null ? currentMaker() : undefined;
-      const made = maker && (await maker.identify(keyspace, this.name));
-      const tag = made
-        ? tagOf(["session", made.origin, made.sequence, 0, made.stamp], maker.onBehalfOf)
-        : keyed;
-      const answer = this.#follower.call({ method, args, tag, timeout, isOptimistic });
-      const late = (): Error => new KvorumError("timeout");
-      const bounded = timeout < requestTimeout ? inTime(clock, timeout, answer, late) : answer;
-      const answered = await bounded;
-      const outcome = outcomeFor(tag, answered);
+      const maker = currentMaker();
+      const key = maker?.rerun?.keyOfCall(keyspace, this.name, method, givenKey) ?? givenKey;
+      const made = givenKey === undefined && maker && (await maker.identify(keyspace, this.name));
+      const send = async (identity: Identity | null): Promise<{ outcome: Outcome; thrown: unknown }> => {
+        const tag = identity && tagOf(identity, maker?.onBehalfOf);
+        const answer = this.#follower.call({ method, args, tag, timeout, isOptimistic });
+        const late = (): Error => new KvorumError("timeout");
+        const answered = await (timeout < requestTimeout ? inTime(clock, timeout, answer, late) : answer);
+        return { outcome: outcomeFor(tag, answered), thrown: answered.thrown };
+      };
+      const { outcome, thrown } = await (key === undefined
+        ? send(made ? ["session", made.origin, made.sequence, 0, made.stamp] : null)
+        : withKey(keyOfUser(transport.user, key), send));
       if (typeof outcome === "string") return decodeValue(outcome, definition.classes);
-      throw errorOf(outcome, answered.thrown);
+      throw errorOf(outcome, thrown);
     };
     const methods = definition.methods.map((method) => [method, (...args: unknown[]) => call(method, args)]);
     return Object.freeze(Object.fromEntries(methods)) as Calls<T>;

@@ -23,6 +23,7 @@ import type { CopySetup } from "./replica/setup.ts";
 import { Appends } from "./storage/appends.ts";
 import { LogWatches } from "./storage/log-watches.ts";
 import { LogStore } from "./storage/store.ts";
+import { currentMaker } from "../classes/maker.ts";
 
 export interface OpenOptions {
   /** Receives each new `error` of the copy, and the errors of subscribers. Default: `console.error`. */
@@ -130,6 +131,10 @@ export class ReplicatedKeyspace<T extends object> {
 
   /** Deletes the object, and returns whether it existed. Its open copies get the error `deleted`. */
   async delete(name: string): Promise<boolean> {
+    currentMaker()?.rerun?.refuse(
+      "The deletion of a replicated object",
+      "Delete it in a job, enqueued through writes(db)",
+    );
     return this.#store(name).delete();
   }
 

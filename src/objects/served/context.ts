@@ -1,5 +1,6 @@
 /** `servedContext()`: what a served method can do beyond changing its state. */
 import type { RealAbortSignal } from "../../client/calls/abort-signal.ts";
+import type { AT_COMMIT } from "../../client/channels/channel.ts";
 import type { Transactional } from "../../client/transactions/scope.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { context } from "../classes/context.ts";
@@ -14,7 +15,11 @@ import type { EndedWork } from "./timers/table.ts";
 export type Writes<Db> = unknown extends Db
   ? Untyped
   : {
-      readonly [Name in keyof Db]: Db[Name] extends Transactional<infer View> ? View : never;
+      readonly [Name in keyof Db]: Db[Name] extends Transactional<infer View>
+        ? View
+        : Db[Name] extends { [AT_COMMIT](later: never): infer View }
+          ? View
+          : never;
     };
 
 // oxlint-disable-next-line typescript/no-explicit-any -- A class is written before the client that serves it.
@@ -81,9 +86,11 @@ export interface ServedContext<Db = Untyped> extends CallContext {
   readonly setAlarm: (at: number | Date | null) => void;
   /**
    * The keyspaces of `db`, as in a transaction. Their writes and jobs commit with the call, or not at all. The
-   * object's next call waits for that commit, unless the class is declared with `batchWrites`.
+   * object's next call waits for that commit, unless the class is declared with `batchWrites`. Channels publish after it.
    */
   readonly writes: <Client extends object>(db: Client) => Writes<Client>;
+  /** Runs `body`, whose writes and calls are harmless to repeat after a crash. They neither need nor get an idempotency key. */
+  readonly repeatable: <Result>(body: () => Result) => Result;
   /**
    * Deletes the object's state, timers and background work when the call commits. A later call finds a new object. Its
    * messages still arrive, also those of the endings of its work, which run at the end of this call.

@@ -23,6 +23,7 @@ import {
 } from "../classes/access.ts";
 import type { Definition } from "../classes/definition.ts";
 import { decodeValue, encodeArguments } from "../classes/encoding.ts";
+import { currentMaker } from "../classes/maker.ts";
 import { RECEIVER, type Receiver } from "../classes/receiver.ts";
 import { signatureOfCall } from "../classes/releases/signature.ts";
 import { wellFormed } from "../classes/telemetry/traceparent.ts";
@@ -65,8 +66,9 @@ export interface ServedObject<T> {
 
 export interface ServedCallOptions extends Bounds {
   /**
-   * For a day, this user's call of the object with the same key, method and arguments gets the first one's reply
-   * without running. Any other call with the key fails with `idempotency-mismatch`. Read-only methods ignore it.
+   * For a day, this user's call of the object with the same key, method and arguments gets the first one's result
+   * or `PublicError` without running. After another error it runs again. Any other call with the key fails with
+   * `idempotency-mismatch`. Read-only methods ignore it.
    */
   readonly idempotencyKey?: string | undefined;
 }
@@ -137,8 +139,8 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
    * Has the owner delete the object's state and timers, in turn with its calls, and returns whether it existed.
    * Messages that it has sent still arrive.
    */
-  async delete(name: string, options: Bounds = {}): Promise<boolean> {
-    checkOptions(options, BOUNDS);
+  async delete(name: string, options: ServedCallOptions = {}): Promise<boolean> {
+    checkOptions(options, CALL_OPTIONS);
     return (await this.#send(this.#target(name, options), "", [], "delete")) === true;
   }
 
@@ -171,8 +173,8 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
       if (run?.definition === definition) host.report(error, run.name, currentScope()!.method);
       else host.report(error);
     });
-    if (definition.batchesWrites || definition.computed !== null)
-      contexts.earlierWrites = () => currentRun()?.earlierWrites();
+    contexts.earlierWrites = () => currentRun()?.earlierWrites();
+    contexts.rerun = () => currentMaker()?.rerun;
     const host: ServerHost = new ServerHost(this.#caller.forServer(), this.#names, definition, terms);
     await host.start();
     this.#isServedHere = true;
@@ -214,12 +216,12 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
 
   #target(name: string, options: ServedCallOptions): Target {
     const { timeout = Math.max(DEFAULT_CALL_TIMEOUT_MS, this.#caller.defaultTimeout), signal } = options;
-    const key = checkedKey(options.idempotencyKey);
+    const idempotencyKey = checkedKey(options.idempotencyKey);
     return {
       name: checkedName(name),
       timeout: checkedDuration("timeout", timeout),
       signal,
-      idempotencyKey: key && keyOfUser(this.#caller.driver.transport.user, key),
+      idempotencyKey,
     } as Target;
   }
 
@@ -248,6 +250,11 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
           ? bytesOfText(this.#definition?.encodeCall(method, given) ?? encodeArguments(given))
           : NO_BYTES;
       const traceparent = wellFormed(this.#caller.traceparent());
+      const maker = currentRun();
+      const rerun =
+        kind === "upgrade" || this.#definition?.isReadOnly(method) === true ? undefined : maker?.rerun;
+      const key =
+        rerun?.keyOfCall(this.#names.keyspace, object, kind ?? method, idempotencyKey) ?? idempotencyKey;
       const send = (madeBy: Outgoing["madeBy"]): void => {
         const isRead = this.#definition?.isReadOnly(method) && !this.#definition.isStream(method);
         const outgoing = {
@@ -258,7 +265,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
           isRead,
           timeout,
           signal,
-          idempotencyKey,
+          idempotencyKey: key && keyOfUser(this.#caller.driver.transport.user, key),
           traceparent,
           signature,
           madeBy,
@@ -272,7 +279,6 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
         });
       };
       currentScope()?.onUntracked?.("another object");
-      const maker = currentRun();
       if (maker === undefined) return send(null);
       maker
         .identify(this.#names.keyspace, object)

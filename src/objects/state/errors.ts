@@ -48,6 +48,9 @@ function withStack<E extends Error>(error: E, { frames, stored }: ErrorRecord): 
   return error;
 }
 
+/** Whether an idempotency key keeps the error. The cause of any other may have passed when the key comes again. */
+export const isFinal = ({ name }: ErrorRecord): boolean => name === "PublicError";
+
 const refusals = new WeakSet<object>();
 
 /**

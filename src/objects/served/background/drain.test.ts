@@ -36,7 +36,9 @@ class Order {
   async print(delay: number): Promise<void> {
     const { db, name, attempt } = servedContext<{ kitchens: ServedKeyspace<Kitchen> }>();
     await sleep(delay);
-    await db.kitchens.get("kitchen", { timeout: 5000 }).call.print(`${name} ${attempt}`);
+    await servedContext().repeatable(() =>
+      db.kitchens.get("kitchen", { timeout: 5000 }).call.print(`${name} ${attempt}`),
+    );
   }
 }
 

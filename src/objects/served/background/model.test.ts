@@ -70,7 +70,7 @@ class Restaurant {
   async *_charge({ id, duration, isDeclined }: Order): AsyncGenerator<void> {
     const { db, attempt } = here();
     yield sleep(duration);
-    await db.providers.get("bank").call.charge(id, attempt);
+    await here().repeatable(() => db.providers.get("bank").call.charge(id, attempt));
     if (isDeclined) throw new Error("declined");
     this.receipts.push(id);
   }

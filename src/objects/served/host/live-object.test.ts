@@ -142,7 +142,7 @@ test(
     expect(await keyed("}").say("a")).toBe(1);
     await expect(keyed("2").say("rude")).rejects.toThrow("not here");
     expect(await codeOf(keyed("}").say("b"))).toBe("idempotency-mismatch");
-    expect(events).toEqual(["a", "rude"]);
+    expect(events).toEqual(["a", "rude", "rude"]);
     refuseNextCommit();
     expect([await codeOf(keyed("3").say("c")), await keyed("3").say("c")]).toEqual(["too-large", 1]);
     expect(() => keyed("")).toThrow("An idempotency key");

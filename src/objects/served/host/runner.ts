@@ -7,7 +7,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import { refusalOf } from "../../classes/allow.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { type Applied, failure } from "../../state/calls/applied.ts";
-import { refusal } from "../../state/errors.ts";
+import { isFinal, refusal } from "../../state/errors.ts";
 import { withFrames } from "../../state/calls/frames.ts";
 import { errorFor, failed, returned, threw } from "../network/answers.ts";
 import type { ObjectSockets } from "../sockets/object-sockets.ts";
@@ -276,6 +276,7 @@ export class TaskRunner {
     }
     this.#object.host.definition.checkMethod(method);
     run.setCaller(task.request);
+    run.setKey(task.key);
     task.hasRun = true;
     return { method, args: textOf(task.args!) };
   }
@@ -299,9 +300,8 @@ export class TaskRunner {
       let kept: Operation<unknown> | undefined;
       if (receipt === null && task.kind === "call") {
         answer = outcome.ok ? returned(outcome.result) : threw(errorFor(task, outcome, host));
-        // A refusal has changed nothing, and its cause may have passed when the key comes again.
-        if (outcome.ok || (task.verdict === null && outcome.error.refused !== true))
-          kept = task.key?.keep(task, answer);
+        if (outcome.ok || isFinal(outcome.error)) kept = task.key?.keep(task, answer);
+        else if (run.firstRun !== null) kept = task.key?.keep(task, answer, run.firstRun);
       }
       this.#end(task, activation, answer, { fields, run: outcome.ok ? run : undefined, kept });
       if (outcome.ok && (outcome.patch !== null || run.erases)) host.streams.recheck(loaded);

@@ -185,7 +185,7 @@ test.each(["reacquire", "release", "drain"] as const)(
 test(
   "methods that await a publish still share commits",
   play(async ({ db, call, commits }) => {
-    world.request = () => db.news.publish("sold");
+    world.request = () => servedContext().repeatable(() => db.news.publish("sold"));
     await Promise.all(Array.from({ length: 20 }, (_, n) => [call.book(`b${n}`), call.request()]).flat());
     expect(commits.length).toBeLessThan(15);
   }),
@@ -323,7 +323,10 @@ test(
   "a later method's publish is not rejected because an earlier write is refused",
   play(async ({ db, call }) => {
     const failures: unknown[] = [];
-    world.request = () => db.news.publish("sold").catch((error: unknown) => failures.push(error));
+    world.request = () =>
+      servedContext()
+        .repeatable(() => db.news.publish("sold"))
+        .catch((error: unknown) => failures.push(error));
     await Promise.allSettled([call.book("ada"), call.book("bob", "a map"), call.request()]);
     expect(await call.buyers()).toEqual(["ada"]);
     expect(failures).toEqual([]);

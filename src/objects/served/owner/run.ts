@@ -1,11 +1,13 @@
 /** One run of a served method: its context, which collects what is to happen when the call commits. */
-import { bytesOfText, type Request } from "../../../api/objects/messages.ts";
+import type { Request } from "../../../api/objects/messages.ts";
 import type { RealAbortSignal } from "../../../client/calls/abort-signal.ts";
 import type { Operation } from "../../../client/calls/operation.ts";
+import { AT_COMMIT, type Channel } from "../../../client/channels/channel.ts";
 import type { PendingWrites } from "../../../client/process/contexts.ts";
+import { asyncHooks, type AsyncStorage } from "../../../client/process/modules.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "../../../client/transactions/scope.ts";
 import { guardedController } from "../../../client/user-code.ts";
-import { murmur128 } from "../../../core/encoding/hash64.ts";
+import { binaryString } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { ComputedCall, ComputingContext, Encoded } from "../../classes/computed.ts";
 import type { Definition } from "../../classes/definition.ts";
@@ -24,12 +26,21 @@ import { MessageDraft, type MessageRefusal } from "../messaging/draft.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import { checkMessage, type ObjectSocket } from "../base/socket.ts";
 import type { Backend } from "../base/backend.ts";
+import { KEPT_REPLY_LIFETIME_MS } from "../options.ts";
+import type { FirstRun, IdempotencyKey } from "../storage/kept-replies.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { TableDraft, type Tables } from "../tables/draft.ts";
 import { OpenTable } from "../tables/open-table.ts";
 import { TimerDraft } from "../timers/draft.ts";
 import { isTime } from "../timers/due-times.ts";
 import { ALARM, type EndedWork } from "../timers/table.ts";
+import { DirectWrites, idOf, type Repetition } from "./direct-writes.ts";
+
+/** Callers repeat a call for ten minutes at most. Stored work may wait for a server much longer. */
+const CALL_REPEATS_MS = 3_600_000;
+
+/** Has the run within `repeatable`. Created by its first use, since each storage slows all promises. */
+let repeatables: AsyncStorage<Run> | undefined;
 
 /** The run that the calling code belongs to, unless it has ended. */
 export function currentRun(): Run | undefined {
@@ -103,8 +114,10 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   hasEnded = false;
   isAborted = false;
   isReadOnly = false;
+  /** Which writes another run makes after a crash: the `same`, `any`, as for background work, or `none`, as for a stream. */
+  repeats: "same" | "any" | "none" = "same";
   readonly operations: Operation<unknown>[] = [];
-  /** What its sockets do after the commit. */
+  /** What its sockets and channels do after the commit. */
   readonly effects: (() => void)[] = [];
   readonly #stamp: number | null;
   readonly #schedule: Schedule | null;
@@ -112,6 +125,12 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   #cancellation: AbortController | null = null;
   #origin: string | null = null;
   #random: (() => number) | null = null;
+  #seed: string;
+  /** Undefined unless a call is run. */
+  #key: IdempotencyKey | null | undefined = undefined;
+  #directWrites: DirectWrites | null = null;
+  /** It has written directly what may contain its time, which has to be stored first. */
+  #awaitsCommits = false;
   /** The number of calls that it has made, by their target. */
   #made: Map<string, number> | null = null;
 
@@ -122,7 +141,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     const kept = schedule?.timeOf(id);
     this.startedAt = kept ?? now;
     this.#time = kept === undefined ? "unread" : "kept";
-    this.cause = id;
+    this.cause = this.#seed = id;
     this.#stamp = stamp;
     this.#schedule = schedule;
   }
@@ -170,6 +189,37 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   setCaller({ caller, onBehalfOf }: Pick<Request, "caller" | "onBehalfOf">): void {
     if (caller !== undefined) this.caller = decodeValue(caller, this.definition.classes) as Identity;
     this.onBehalfOf = this.caller?.id ?? onBehalfOf;
+  }
+
+  /** A retry gets the time and the random numbers of the first run, so that it makes the same writes. */
+  setKey(key: IdempotencyKey | null): void {
+    this.#key = key;
+    if (!key?.firstRun) return;
+    const { seed, now } = key.firstRun;
+    this.#seed = seed;
+    if (now !== undefined) [this.startedAt, this.#time] = [now, "kept"];
+  }
+
+  /** What a retry with the same idempotency key has to know. Null if nothing was written. */
+  get firstRun(): FirstRun | null {
+    if (this.#directWrites?.hasWritten !== true) return null;
+    return this.#time === "unread" ? { seed: this.#seed } : { seed: this.#seed, now: this.startedAt };
+  }
+
+  get rerun(): DirectWrites | undefined {
+    if (this.repeats === "none" || repeatables?.getStore() === this) return undefined;
+    return (this.#directWrites ??= new DirectWrites(this.#repetition(), () => {
+      this.#keepTime();
+      this.#awaitsCommits ||= this.#time === "kept";
+    }));
+  }
+
+  #repetition(): Repetition | null {
+    if (this.repeats === "any") return null;
+    if (this.#key)
+      return { id: binaryString(this.#key.key), lifetime: KEPT_REPLY_LIFETIME_MS, isKeyed: true };
+    const isCall = this.#key === null || this.isReadOnly;
+    return { id: this.origin, lifetime: isCall ? CALL_REPEATS_MS : KEPT_REPLY_LIFETIME_MS, isKeyed: false };
   }
 
   /** Lets a generator go on, after all that it has done so far was handed over. */
@@ -251,7 +301,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   // The functions are getters, so that methods can destructure them, and pay only for those that they use.
 
   get random(): () => number {
-    return (this.#random ??= callContext(this.name, this.startedAt, this.cause).random);
+    return (this.#random ??= callContext(this.name, this.startedAt, this.#seed).random);
   }
 
   get send(): ServedContext["send"] {
@@ -287,6 +337,10 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     };
   }
 
+  get repeatable(): ServedContext["repeatable"] {
+    return (body) => (repeatables ??= new (asyncHooks()!.AsyncLocalStorage)()).run(this, body);
+  }
+
   get writes(): ServedContext["writes"] {
     const scope: TransactionScope = {
       read: () => Promise.reject(badRequest("writes(db) cannot read. Read through db itself.")),
@@ -298,11 +352,18 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
         this.operations.push(operation);
       },
     };
+    const atCommit = (publish: () => unknown): void => {
+      this.check("writes");
+      this.effects.push(publish);
+    };
     return <Db extends object>(db: Db) =>
       new Proxy({} as Writes<Db>, {
         get(_views, name: string) {
-          const handle = db[name as keyof Db] as Partial<Transactional<unknown>> | undefined;
+          const handle = db[name as keyof Db] as
+            | Partial<Transactional<unknown> & Channel<unknown>>
+            | undefined;
           if (handle?.[WITHIN] !== undefined) return handle[WITHIN](scope);
+          if (handle?.[AT_COMMIT] !== undefined) return handle[AT_COMMIT](atCommit);
           throw badRequest(`"${String(name)}" is not a keyspace of this client that has transactions.`);
         },
       });
@@ -321,9 +382,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   get origin(): string {
-    return (this.#origin ??= murmur128(bytesOfText(`${this.host.keyspace} ${this.cause} ${this.name}`), 0)
-      .map((part) => part.toString(36).padStart(7, "0"))
-      .join(""));
+    return (this.#origin ??= idOf(`${this.host.keyspace} ${this.cause} ${this.name}`));
   }
 
   waiters(): readonly string[] {
@@ -351,6 +410,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   /** What its requests to the cluster wait for (../SPEC.md, SV11). */
   earlierWrites(): PendingWrites | undefined {
     currentScope()?.onUntracked?.("a keyspace");
+    if (this.#awaitsCommits) return (listener) => void this.host.committed().then(listener);
     // Reads and generators run beside later calls, whose commit may fail, or await a schema of this generator.
     if (!this.definition.batchesWrites || this.isReadOnly || this.beforeEffect !== null) return undefined;
     // The method is going to run again.

@@ -133,7 +133,9 @@ export class ScheduleRunner implements SendingObject {
   /** A generator outlasts other runs, and has to see a schedule that one of them begins. */
   beginGenerator(id: string): Run {
     this.#loaded.needSchedule();
-    return this.#run(id, null);
+    const run = this.#run(id, null);
+    run.repeats = "any";
+    return run;
   }
 
   /** The method of a timer or a message; null for other tasks. Throws what fails the run. */

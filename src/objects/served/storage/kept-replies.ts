@@ -1,12 +1,21 @@
 /**
- * The replies that are kept under idempotency keys . Each is a string of its own that expires, so
+ * The replies that are kept under idempotency keys. Each is a string of its own that expires, so
  * an object holds in memory only those of its open calls.
  *
  * ```
- * value = digest of the method and the arguments | answer
+ * value = digest of the method and the arguments | answer | first run, as JSON
  * ```
+ *
+ * Only a passing error has a first run, which makes a retry run again. Kvorum 1.4 ignores it, and answers with the error.
  */
-import { type Answer, readAnswer, type Request, writeAnswer } from "../../../api/objects/messages.ts";
+import {
+  type Answer,
+  bytesOfText,
+  readAnswer,
+  type Request,
+  textOf,
+  writeAnswer,
+} from "../../../api/objects/messages.ts";
 import { keptReplyKey } from "../../../api/objects/served.ts";
 import { bytesOrNull } from "../../../api/types/replies.ts";
 import { Operation, word } from "../../../client/calls/operation.ts";
@@ -35,11 +44,21 @@ function markedAsStored(answer: Answer): Answer {
   return outcome.ok || outcome.error.refused ? answer : threw({ ...outcome.error, stored: true });
 }
 
+/** Of a call that has failed after writing directly. */
+export interface FirstRun {
+  /** Of its random numbers. */
+  readonly seed: string;
+  /** Absent unless it has read the time. */
+  readonly now?: number;
+}
+
 /** One key, which the open calls that have it share. */
 export class IdempotencyKey {
   /** Undefined while it is read, and null if there is no reply. */
   value: Uint8Array | Error | null | undefined = undefined;
   users = 0;
+  /** Set by `answerTo`, for a retry. */
+  firstRun: FirstRun | null = null;
   readonly key: Uint8Array;
   readonly #onUnused: () => void;
 
@@ -53,18 +72,23 @@ export class IdempotencyKey {
     if (this.value === null) return null;
     if (this.value instanceof Error) throw this.value;
     const reader = new ByteReader(Uint8Array.from(this.value!));
-    if (reader.binary() === digestOf(task)) return markedAsStored(readAnswer(reader));
-    return failed(
-      "idempotency-mismatch",
-      "The idempotency key was used for another method or other arguments.",
-    );
+    if (reader.binary() !== digestOf(task))
+      return failed(
+        "idempotency-mismatch",
+        "The idempotency key was used for another method or other arguments.",
+      );
+    const answer = readAnswer(reader);
+    if (reader.remaining === 0) return markedAsStored(answer);
+    this.firstRun = JSON.parse(textOf(reader.bytes())) as FirstRun;
+    return null;
   }
 
   /** Returns the write that has to commit with the call. */
-  keep(task: KeyedCall, answer: Answer): Operation<unknown> {
+  keep(task: KeyedCall, answer: Answer, firstRun?: FirstRun): Operation<unknown> {
     const writer = new ByteWriter();
     writer.binary(digestOf(task));
     writeAnswer(writer, answer);
+    if (firstRun !== undefined) writer.bytes(bytesOfText(JSON.stringify(firstRun)));
     this.value = writer.finish();
     return new Operation(
       "write",

@@ -171,6 +171,7 @@ export class WritingSource implements Source, Writer {
     const generators = (activation.generators ??= new Generators(this.object.host));
     const run = activation.scheduleRunner.beginGenerator(id);
     run.attempt = attempt;
+    if (attempt === 0) run.repeats = "none";
     run.setCaller(this.#call);
     this.callerReads.watch(run);
     if (run.tableDraft !== null) this.openTables(run.tableDraft, generators);

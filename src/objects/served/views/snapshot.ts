@@ -58,6 +58,7 @@ function refuse(what: string): never {
 
 class ViewRun extends Run {
   override isReadOnly = true;
+  override repeats = "any" as const;
 
   override get now(): number {
     return refuseTime();

@@ -1,0 +1,23 @@
+/** How the client's writes reach the code that keeps a crash from repeating them (objects/served/SPEC.md, "Effects"). */
+import type { ClientOperation } from "../../api/transport.ts";
+import type { Reply } from "../../core/reply.ts";
+import type { Target } from "../machine/call.ts";
+import type { WriteKind, WriteOptions } from "./options.ts";
+
+export interface UserWrite {
+  readonly target: Target;
+  readonly operation: ClientOperation;
+  readonly kind: WriteKind;
+  readonly options: WriteOptions;
+  /** False in a merging keyspace. */
+  readonly takesKey: boolean;
+}
+
+/** The running code of a served object, which runs again after a crash. */
+export interface Rerun {
+  /** Has `send` make the write with options under which it takes effect once, or rejects with `bad-request`. */
+  write(write: UserWrite, send: (options: WriteOptions) => Promise<Reply>): Promise<Reply>;
+  onRead(target: Target): void;
+  /** Throws `bad-request`, for a write that no key can protect. `step` is what to do instead. */
+  refuse(what: string, step: string): never;
+}
