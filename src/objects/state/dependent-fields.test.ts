@@ -7,7 +7,7 @@ import { type ClassOptions, Definition } from "../classes/definition.ts";
 import { ObjectState } from "../classes/object-state.ts";
 import type { ObjectClass } from "../classes/types.ts";
 
-const KEY = "sk_live_4eC39HqLyjWD";
+const KEY = "mail_key_Xq7Lm2Rt9Vb4";
 
 class Vault {
   readonly #secrets = new Map([["mail", KEY]]);
@@ -162,4 +162,20 @@ test("a stored secret goes when its field becomes transient, and a rollback star
     expect(await deploy("transient", "new")).toEqual(["new", [3, "new"], [4, "new"]]);
     expect(await deploy("stored", "last")).toEqual(["last", [5, "last"], [6, "last"]]);
   });
+});
+
+test("a constructor that connects at once is given no other valid host or port", () => {
+  const seen = new Set<string>();
+  class Connecting {
+    constructor({ host, port, text }: { host: string; port: number; text: string }) {
+      for (const url of [`redis://${host}:${port}`, `redis://${host}:${text}`])
+        if (URL.canParse(url)) seen.add(url.toLowerCase());
+    }
+  }
+  const dependencies = [{ host: "db", port: 6379, text: "6379" }];
+  new Definition(Connecting as ObjectClass, {}, { replicated: false }).servedWith(
+    dependencies,
+    console.error,
+  );
+  expect([...seen]).toEqual(["redis://db:6379"]);
 });

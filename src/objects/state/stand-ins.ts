@@ -8,10 +8,13 @@ type Callable = (...args: unknown[]) => unknown;
 const otherCase = (letter: string): string =>
   letter === letter.toLowerCase() ? letter.toUpperCase() : letter.toLowerCase();
 
-/** Keeps the form, so that parsing still works. Text changes only its case, so an address names no other host. */
+/**
+ * Keeps the form, so that parsing still works. Text changes only its case, and a number becomes a fraction, so that a
+ * constructor which connects at once reaches no other host or port.
+ */
 function altered(value: unknown): unknown {
   if (typeof value === "boolean") return !value;
-  if (typeof value === "number") return value + 1;
+  if (typeof value === "number") return value + 0.5;
   if (typeof value === "bigint") return value + 1n;
   if (value instanceof Date) return new Date(value.getTime() + 1);
   if (typeof value !== "string") {
@@ -19,7 +22,9 @@ function altered(value: unknown): unknown {
     bytesIn(copy)[0]! ^= 1;
     return copy;
   }
-  if (/^[\da-f]+$/i.test(value)) return value.slice(0, -1) + (value.endsWith("1") ? "2" : "1");
+  if (/^\d{1,15}$/.test(value)) return `${value}.5`;
+  // A key in hexadecimal has the same bytes in either case.
+  if (/^[\da-f]{16,}$/i.test(value)) return value.slice(0, -1) + (value.endsWith("1") ? "2" : "1");
   const swapped = value.replace(/[a-z]/gi, otherCase);
   return swapped === value ? `${value} ` : swapped;
 }
