@@ -80,7 +80,7 @@ test.each<[string, (config: Config) => unknown]>([
     "a value beside a checked one",
     (config) => btoa(z.object({ mode: z.enum(["live"]), key: z.string() }).parse(config).key),
   ],
-  ["a checked value", ({ key }) => `Bearer ${z.string().startsWith("sk_").parse(key)}`],
+  ["a checked value", ({ key }) => `Bearer ${z.string().startsWith("mail_").parse(key)}`],
   ["a value beside one that has no stand-in", ({ key, signing }) => (structuredClone(signing), key)],
 ])("a field that gets %s from a dependency is refused, unless an option lists it", (_, fill) => {
   const refusal = /fills this\.value from .* transient: \["value"\].* stored: \["value"\]/;
