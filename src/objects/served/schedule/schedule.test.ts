@@ -17,7 +17,7 @@ import { ChannelInbox } from "../messaging/inbox.ts";
 import { ObjectStore } from "../owner/store.ts";
 import { DueIndex } from "./due-index.ts";
 
-const seen = { errors: [] as string[], times: [] as number[], refusals: 0 };
+const seen = { errors: [] as string[], times: [] as number[] };
 
 class Till {
   log: unknown[] = [];
@@ -28,9 +28,7 @@ class Till {
   }
   take(value: number): void {
     this.log.push(value);
-    if (value >= 0 || this.isMended) return;
-    seen.refusals++;
-    throw new Error("negative");
+    if (value < 0 && !this.isMended) throw new Error("negative");
   }
   read(): unknown[] {
     return this.log;
@@ -123,7 +121,7 @@ interface Scene extends Simulation<Keyspaces> {
 
 const play = (story: (scene: Scene) => Promise<void>) => () =>
   simulate({ keyspaces, nodes: 1, seed: 1, faults: [], timeLimit: 3_600_000 }, async (sim) => {
-    Object.assign(seen, { errors: [], times: [], refusals: 0 });
+    Object.assign(seen, { errors: [], times: [] });
     const options = {
       idle: 200,
       ttl: 1000,
@@ -248,7 +246,8 @@ describe("messages", () => {
         await sleep(70_000);
         expect(loads.mock.calls.length).toBe(0);
         // The receiver keeps nothing for the held channel.
-        if (to === "tills") expect([seen.refusals, (await stored("tills", "t"))[0]]).toEqual([8, "i"]);
+        expect((await stored("tills", "t"))[0]).toBe(to === "tills" ? "i" : "");
+        expect(seen.errors).toHaveLength(1);
         await sleep(30_000);
         expect(await logOf(scene)).toEqual([-1, 2]);
         await sleep(60_000);
