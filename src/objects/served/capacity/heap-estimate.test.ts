@@ -14,14 +14,16 @@ import {
 
 const MIB = 2 ** 20;
 
-/** The MiB in use, the number of empty objects, and the MiB that are reserved. */
-type Step = readonly [used: number, objects: number, reserved?: number];
+/** The MiB in use, the number of empty objects, the MiB that are reserved, and how many of the objects are in use. */
+type Step = readonly [used: number, objects: number, reserved?: number, inUse?: number];
 
-const readingOf = ([used, objects, reserved = used]: Step): Reading => ({
+const readingOf = ([used, objects, reserved = used, inUse = 0]: Step): Reading => ({
   used: used * MIB,
   reserved: reserved * MIB,
   weight: objects * EMPTY_WEIGHT,
   removed: 0,
+  inUse: { count: inUse, weight: inUse * EMPTY_WEIGHT },
+  loads: 0,
 });
 
 /** In a heap of 100 MiB, of which 5 are in use at first. */
@@ -86,6 +88,31 @@ test.each<[string, string, Step[]]>([
   ["unloads", "heavy objects have made way for the program's data", [...HEAVY, [7, 2], [86, 2, 95]]],
 ])("the verdict is '%s' if %s", (verdict, _, steps) => {
   expect(verdictOf(after(...steps))).toBe(verdict);
+});
+
+/** Steps of the MiB in use and the objects in use, beside 500 idle objects. */
+const besideIdle = (...steps: [used: number, inUse: number][]): Step[] =>
+  steps.map(([used, inUse]) => [used, 500 + inUse, used + 5, inUse]);
+
+// oxfmt-ignore
+test.each<[string, string, Step[]]>([
+  ["refuses", "heavy objects in use follow light ones", besideIdle([7, 0], [27, 20], [57, 50], [85, 78])],
+  ["refuses", "they follow light ones in use", besideIdle([7, 400], [27, 420], [57, 450], [85, 478])],
+  ["refuses", "they follow the program's data", besideIdle([70, 0], [84, 14], [89, 19])],
+  ["refuses", "some light ones have left meanwhile", besideIdle([7, 400], [37, 430], [70, 463], [85, 300])],
+  ["unloads", "the program's data comes with light ones", besideIdle([7, 0], [85, 20], [86, 200])],
+  ["unloads", "further ones show that the program has grown", besideIdle([7, 0], [27, 20], [57, 50], [85, 78], [85, 99])],
+  ["unloads", "their number sways while the program's data grows",
+    besideIdle([7, 120], ...[20, 30, 40, 50, 60, 70, 80, 89].map((used, at): [number, number] => [used, 100 + 20 * (at % 2)]))],
+])("with objects in use, the verdict is '%s' if %s", (verdict, _, steps) => {
+  expect(verdictOf(after(...steps))).toBe(verdict);
+});
+
+test("idle objects make no room for heavy ones, and half of those do, without another collection", () => {
+  const full = after(...besideIdle([7, 0], [27, 20], [57, 50], [85, 78]));
+  expect(afterRemoval(full, 78 * EMPTY_WEIGHT).ceiling).toBe(78 * EMPTY_WEIGHT);
+  const eased = afterRemoval(full, 39 * EMPTY_WEIGHT);
+  expect(verdictOf(afterLoad(eased, { ...readingOf([86, 300, 91, 78]), loads: 261 }))).toBe("nothing");
 });
 
 test("unloading ends with half of the weight, and begins again only after a third of the room", () => {

@@ -16,6 +16,8 @@ const BYTES_PER_WEIGHT = 6;
 const FIRST_OBJECTS_BYTES = 8 * 2 ** 20;
 /** A timer may take memory long after its start, as for the answer of a service. */
 const TIMER_BYTES = 512 * 1024;
+/** So many more objects in use are measured even beside thousands, which may be far smaller. */
+const FEW_OBJECTS = 8;
 
 interface Point {
   /** Bytes of the heap. */
@@ -24,22 +26,42 @@ interface Point {
   readonly weight: number;
 }
 
+/** The objects whose method awaits, or that are pinned. */
+export interface InUse {
+  readonly count: number;
+  readonly weight: number;
+}
+
 export interface Reading extends Point {
   readonly reserved: number;
   /** The weight of all objects that have ever left. */
   readonly removed: number;
+  /** As of the last collection, and how many loads have ended since. */
+  readonly inUse: InUse;
+  readonly loads: number;
+}
+
+/** The part of the heap that grows with some amount of objects. */
+interface Share {
+  /** The collection at which `cost` was last measured. */
+  readonly anchor: { readonly used: number; readonly amount: number };
+  /** The bytes that a unit took up to the anchor. The program may have taken them at the same time. */
+  readonly cost: number;
+  /** The bytes at the anchor that came with objects, and that the measurement before had predicted. */
+  readonly confirmed: number;
+  /** Those of the last measurement that it had not predicted. */
+  readonly unconfirmed: number;
 }
 
 export interface HeapEstimate {
   readonly limit: number;
   /** As of the last collection. */
   readonly last: Point;
-  /** The collection at which `cost` was last measured. */
-  readonly anchor: Point;
-  /** The bytes that a unit of weight took up to the anchor. The program may have taken them at the same time. */
-  readonly cost: number;
-  /** The bytes at the anchor that came with objects, and that the measurement before had predicted. */
-  readonly confirmed: number;
+  readonly byWeight: Share;
+  /** By the number of objects in use, since no weight shows transient fields or the variables of running code. */
+  readonly byUse: Share;
+  /** Whether unloading has reached its target since the last collection, whose findings are then outdated. */
+  readonly isEased: boolean;
   /** The fewest bytes in use since objects were last unloaded. Unloading did not free that much. */
   readonly floor: number;
   /** The weight at which the heap has room again, and that at which loads wait. Infinite while it has room. */
@@ -51,75 +73,147 @@ export interface HeapEstimate {
 
 const WITH_ROOM = { target: Infinity, ceiling: Infinity, unloadUntil: 0 };
 
+const unmeasured = (used: number, amount: number): Share => ({
+  anchor: { used, amount },
+  cost: 0,
+  confirmed: 0,
+  unconfirmed: 0,
+});
+
 export function firstEstimate(limit: number, now: Point): HeapEstimate {
-  return { limit, last: now, anchor: now, cost: 0, confirmed: 0, floor: now.used, ...WITH_ROOM };
+  const [byWeight, byUse] = [unmeasured(now.used, now.weight), unmeasured(now.used, 0)];
+  return { limit, last: now, byWeight, byUse, isEased: false, floor: now.used, ...WITH_ROOM };
 }
+
+const bytesOf = ({ anchor, confirmed }: Share, amount: number): number =>
+  amount < anchor.amount ? (confirmed * amount) / anchor.amount : confirmed;
 
 /** The bytes that are known to belong to objects. */
-export function bytesOfObjects({ anchor, confirmed }: HeapEstimate, weight: number): number {
-  const measured = weight < anchor.weight ? (confirmed * weight) / anchor.weight : confirmed;
-  return Math.max(measured, BYTES_PER_WEIGHT * weight);
+export function bytesOfObjects({ byWeight }: HeapEstimate, weight: number): number {
+  return Math.max(bytesOf(byWeight, weight), BYTES_PER_WEIGHT * weight);
 }
 
-/** Whether objects take a third of the room that the program leaves them. */
-function objectsMatter(estimate: HeapEstimate, weight: number): boolean {
-  return 2 * bytesOfObjects(estimate, weight) > estimate.limit - estimate.last.used;
+/** Whether so many bytes are a third of the room that the program leaves to objects. */
+const matter = ({ limit, last }: HeapEstimate, bytes: number): boolean => 2 * bytes > limit - last.used;
+
+/** Further objects that took no memory show that the program had grown at the same time. */
+const unrefuted = (share: Share, amount: number): number =>
+  Math.min(bytesOf(share, amount), 2 * share.cost * amount);
+
+function useMatters(estimate: HeapEstimate): boolean {
+  const { isEased, byUse } = estimate;
+  return !isEased && matter(estimate, unrefuted(byUse, byUse.anchor.amount));
 }
 
-function isPast({ limit, floor }: HeapEstimate, used: number, mark: number): boolean {
-  return used > Math.max(mark * limit, floor + (limit - floor) / 3);
+function objectsMatter(estimate: HeapEstimate, { weight }: Reading): boolean {
+  const bytes = Math.max(unrefuted(estimate.byWeight, weight), BYTES_PER_WEIGHT * weight);
+  return matter(estimate, bytes) || useMatters(estimate);
 }
 
-function halved(estimate: HeapEstimate, { weight, removed }: Reading, floor: number): HeapEstimate {
-  if (weight === 0) return { ...estimate, floor };
-  return { ...estimate, floor, target: weight / 2, unloadUntil: removed + weight / 2 };
+/** Memory that unloading has not freed raises the mark, unless objects in use hold it. */
+function isPast(estimate: HeapEstimate, used: number, mark: number): boolean {
+  const { limit, floor } = estimate;
+  return used > mark * limit && (used > floor + (limit - floor) / 3 || useMatters(estimate));
 }
 
-function measured(estimate: HeapEstimate, last: Point): HeapEstimate {
-  const { anchor } = estimate;
-  const [added, grown] = [last.weight - anchor.weight, last.used - anchor.used];
-  const floor = Math.min(estimate.floor, last.used);
-  if (added === 0) return { ...estimate, last, floor, anchor: last };
-  // A small change of the weight is lost among the heap's other changes.
-  if (Math.abs(added) <= last.weight / 10) return { ...estimate, last, floor };
-  const confirmed =
-    added < 0
-      ? (estimate.confirmed * last.weight) / anchor.weight
-      : Math.max(0, estimate.confirmed + Math.min(grown, estimate.cost * added));
-  return { ...estimate, last, floor, anchor: last, cost: Math.max(0, grown / added), confirmed };
+/** The weight that is to be left. Unloading half of it frees half of the memory only if weights explain that memory. */
+function targetOf(estimate: HeapEstimate, now: Reading): number {
+  if (useMatters(estimate)) return now.inUse.weight / 2;
+  return objectsMatter(estimate, now) ? now.weight / 2 : now.inUse.weight;
+}
+
+function unloading(estimate: HeapEstimate, now: Reading, floor: number): HeapEstimate {
+  const target = targetOf(estimate, now);
+  if (now.weight <= target) return { ...estimate, floor };
+  return { ...estimate, floor, target, unloadUntil: now.removed + now.weight - target };
+}
+
+/** Objects that are about to be unloaded make no room for others, which may be larger. */
+function full(estimate: HeapEstimate, { weight }: Reading): HeapEstimate {
+  const { target, ceiling } = estimate;
+  if (weight <= target) return estimate;
+  return { ...estimate, ceiling: Math.min(ceiling, weight, Math.max(EMPTY_WEIGHT, 2 * target)) };
+}
+
+/** A change of at most `least` is lost among the heap's other changes. */
+function measured(share: Share, used: number, amount: number, least: number): Share {
+  const [anchor, added, grown] = [{ used, amount }, amount - share.anchor.amount, used - share.anchor.used];
+  if (added === 0) return { ...share, anchor };
+  if (Math.abs(added) <= least) return share;
+  const cost = Math.max(0, grown / added);
+  if (added < 0) return { anchor, cost, confirmed: bytesOf(share, amount), unconfirmed: 0 };
+  const predicted = Math.min(grown, share.cost * added);
+  return {
+    anchor,
+    cost,
+    confirmed: Math.max(0, share.confirmed + predicted),
+    unconfirmed: grown - predicted,
+  };
+}
+
+/**
+ * The number of objects in use goes up and down by itself. So only a new high is measured, and short of a fall by half,
+ * only the heap tells what has gone: those that have left may be the small ones.
+ */
+function measuredUse(share: Share, used: number, count: number): Share {
+  const { anchor, cost, confirmed } = share;
+  if (count <= anchor.amount && count >= anchor.amount / 2) {
+    const freed = Math.min(confirmed, Math.max(0, anchor.used - used));
+    return {
+      ...share,
+      anchor: { used, amount: freed > 0 ? count : anchor.amount },
+      confirmed: confirmed - freed,
+    };
+  }
+  const next = measured(share, used, count, Math.min(FEW_OBJECTS, count / 10));
+  // Near the limit, a third measurement comes too late. So the second confirms the first, if it finds a like cost.
+  const isAlike = next !== share && count > anchor.amount && next.cost > cost / 2;
+  return isAlike ? { ...next, confirmed: next.confirmed + share.unconfirmed } : next;
 }
 
 export function afterCollection(before: HeapEstimate, now: Reading): HeapEstimate {
-  const { used, reserved, weight, removed } = now;
-  let estimate = measured(before, { used, weight });
-  const { limit } = estimate;
+  const { used, reserved, weight, removed, inUse } = now;
+  const { limit } = before;
+  let estimate: HeapEstimate = {
+    ...before,
+    last: { used, weight },
+    isEased: false,
+    floor: Math.min(before.floor, used),
+    byWeight: measured(before.byWeight, used, weight, weight / 10),
+    byUse: measuredUse(before.byUse, used, inUse.count),
+  };
   // Also if the memory seems to be the program's: objects' caches grow without any change of the weight.
-  if (isPast(estimate, used, HIGH)) estimate = halved(estimate, now, used);
+  if (isPast(estimate, used, HIGH)) estimate = unloading(estimate, now, used);
   // Unloading in steps goes on below the mark, or the next collection would find the heap as full.
   else if (used <= HIGH * limit && removed >= estimate.unloadUntil) return { ...estimate, ...WITH_ROOM };
-  const isFull = objectsMatter(estimate, weight) && weight > estimate.target && reserved > FULL * limit;
-  return { ...estimate, ceiling: isFull ? Math.min(estimate.ceiling, weight) : Infinity };
+  const isFull = objectsMatter(estimate, now) && reserved > FULL * limit;
+  return isFull ? full(estimate, now) : { ...estimate, ceiling: Infinity };
 }
 
 /** The next collection comes too late if the objects since the last one have left large gaps. */
 export function afterLoad(estimate: HeapEstimate, now: Reading): HeapEstimate {
-  const { limit, last, cost, target, ceiling } = estimate;
+  const { limit, last, byWeight, byUse, target, ceiling } = estimate;
   const { weight, reserved } = now;
-  if (ceiling < Infinity || reserved <= FULL * limit || !objectsMatter(estimate, weight)) return estimate;
-  if (weight > target) return { ...estimate, ceiling: weight };
-  const expected = last.used + cost * (weight - last.weight);
-  if (!isPast(estimate, expected, HIGH_IF_FULL)) return estimate;
-  return { ...halved(estimate, now, expected), ceiling: weight };
+  if (ceiling < Infinity || reserved <= FULL * limit || !objectsMatter(estimate, now)) return estimate;
+  if (weight > target) return full(estimate, now);
+  const ifInUse = useMatters(estimate) ? Math.min(now.used - last.used, byUse.cost * now.loads) : -Infinity;
+  const expected = last.used + Math.max(byWeight.cost * (weight - last.weight), ifInUse);
+  return isPast(estimate, expected, HIGH_IF_FULL) ? full(unloading(estimate, now, expected), now) : estimate;
 }
 
 export function afterRemoval(estimate: HeapEstimate, weight: number): HeapEstimate {
-  return estimate.target < Infinity && weight <= estimate.target ? { ...estimate, ...WITH_ROOM } : estimate;
+  return estimate.target < Infinity && weight <= estimate.target
+    ? { ...estimate, ...WITH_ROOM, isEased: true }
+    : estimate;
 }
 
 /** The bytes that belong to the program even by the last measurement, which may be too high for objects. */
 function bytesOfProgram(estimate: HeapEstimate): number {
-  const { last, cost } = estimate;
-  return Math.max(0, last.used - Math.max(cost * last.weight, bytesOfObjects(estimate, last.weight)));
+  const { last, byWeight } = estimate;
+  return Math.max(
+    0,
+    last.used - Math.max(byWeight.cost * last.weight, bytesOfObjects(estimate, last.weight)),
+  );
 }
 
 /** How many loads fit into an eighth of the free heap, if each takes as much as the `loaded` objects. */

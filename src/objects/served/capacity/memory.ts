@@ -9,6 +9,7 @@ import {
   bytesOfObjects,
   firstEstimate,
   type HeapEstimate,
+  type InUse,
   loadsThatFit,
   type Reading,
   timersThatFit,
@@ -34,7 +35,9 @@ const UNLIMITED: Heap = {
 export interface Resident extends Linked<Resident> {
   /** Its size relative to the others. Only `ObjectMemory` writes it. */
   weight: number;
-  /** Unloads and removes the object, unless it is in use. */
+  /** Whether a method awaits, or something pins it. */
+  readonly isInUse: boolean;
+  /** Unloads and removes the object, unless it is in use or has tasks. */
   evict(): boolean;
   /** Drops what an object in use can compute again. */
   shrink?(): void;
@@ -52,6 +55,9 @@ export class ObjectMemory {
   #limits = DEFAULT_LIMITS;
   #weight = 0;
   #removed = 0;
+  /** Counted only at collections, which costs a call nothing. */
+  #inUse: InUse = { count: 0, weight: 0 };
+  #loadsSinceCollection = 0;
   #servers = 0;
   #stopWatching: (() => void) | undefined;
 
@@ -75,6 +81,8 @@ export class ObjectMemory {
     this.#limits = limits;
     this.#estimate = firstEstimate(this.#heap.limit, { used: this.used, weight: this.#weight });
     this.#stopWatching = this.#heap.onCollected(() => {
+      this.#inUse = this.#countInUse();
+      this.#loadsSinceCollection = 0;
       this.#estimate = afterCollection(this.#estimate, this.#read());
       this.tick();
     });
@@ -93,6 +101,11 @@ export class ObjectMemory {
 
   get isFull(): boolean {
     return this.#weight >= this.#estimate.ceiling;
+  }
+
+  /** Whether the weight may not grow. A load that begins then takes the place of an object that has gone. */
+  get isCapped(): boolean {
+    return this.#estimate.ceiling < Infinity;
   }
 
   /** Includes garbage. */
@@ -141,6 +154,7 @@ export class ObjectMemory {
   /** Returns a grant of `loads`. The heap is judged first, since the next load takes its place. */
   endLoad(grant: Grant): void {
     const before = this.#estimate;
+    this.#loadsSinceCollection++;
     if (this.#servers > 0) this.#estimate = afterLoad(before, this.#read());
     const hasFilled = this.#estimate !== before;
     this.loads.giveBack(grant);
@@ -168,7 +182,19 @@ export class ObjectMemory {
       reserved: this.#heap.reserved(),
       weight: this.#weight,
       removed: this.#removed,
+      inUse: this.#inUse,
+      loads: this.#loadsSinceCollection,
     };
+  }
+
+  #countInUse(): InUse {
+    const inUse = { count: 0, weight: 0 };
+    for (let each = this.#byUse.first; each !== null; each = each.next) {
+      if (!each.isInUse) continue;
+      inUse.count++;
+      inUse.weight += each.weight;
+    }
+    return inUse;
   }
 
   #hasRoomFor(count: number): boolean {

@@ -49,7 +49,7 @@ function stage(heapMib = Infinity) {
       const all = new Set<Resident>();
       while (all.size < count) {
         const evict = (): boolean => mayGo && (memory.remove(object), all.delete(object));
-        const object: Resident = { weight: 0, previous: null, next: null, evict };
+        const object: Resident = { weight: 0, previous: null, next: null, isInUse: !mayGo, evict };
         memory.add(object);
         memory.touch(object, weight);
         all.add(object);

@@ -48,7 +48,7 @@ export class ServedFollower implements ObjectFollower {
   readonly #followed: Followed;
   readonly #onChange: () => void;
   readonly #memory: ObjectMemory;
-  readonly #resident: Resident = { weight: 0, previous: null, next: null, evict: () => false };
+  readonly #resident: Resident = { weight: 0, previous: null, next: null, isInUse: true, evict: () => false };
   readonly #closing = new AbortController();
   readonly #lastCalls = new RecentMap<string, number>(MAX_CALLERS);
   /** As the owner has it, whose class may be older. */

@@ -315,7 +315,7 @@ test(
       if (round === 0) for (let unit = 0; unit < 860; unit++) heap.allocate();
       else heap.collect();
     }
-    expect(counts.loads).toBe(30);
+    expect(counts.loads).toBe(40);
   }),
 );
 
@@ -328,7 +328,7 @@ test(
     for (const object of heap.objects.keys()) heap.allocate(object as object);
     heap.collect();
     await sleep(500);
-    expect(server.objects()).toHaveLength(35);
+    expect(server.objects()).toEqual([]);
   }),
 );
 
@@ -352,6 +352,22 @@ test(
     expect(server.metrics()).toMatch(/^kvorum_object_loads_refused_total\{.*\} [67]\d$/m);
     expect(errors).toMatchObject([{ code: "overloaded" }]);
   }),
+);
+
+test.each([0, 10])("heavy objects that follow many light ones are refused, one call every %i ms", (pause) =>
+  play(async ({ serve, user, sleep }) => {
+    const heap = Object.assign(new CountedHeap(100), { smallUnits: 0.001 });
+    await serve(heap);
+    await Promise.all(namesOf(400).map((name) => user(name).add()));
+    heap.smallUnits = 1;
+    const outcomes = await Promise.allSettled(
+      namesOf(120, "heavy").map((name, at) => sleep(at * pause).then(() => user(name).wait(8000))),
+    );
+    expect(outcomes.at(-1)).toMatchObject({ reason: { code: "overloaded" } });
+    expect(heap.peak).toBeLessThan(100);
+    heap.smallUnits = 0.001;
+    await Promise.all(namesOf(120).map((name) => user(name).wait(8000)));
+  })(),
 );
 
 test.each([

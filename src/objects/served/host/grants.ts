@@ -22,6 +22,8 @@ type WaitingObject = OwnedObject & {
   refuseLoad(answer: Answer): void;
 };
 
+const ALL_BUT_LOAD = { slot: true, load: false, timer: true };
+
 const nothing = (): void => undefined;
 
 export class ObjectGrants {
@@ -31,6 +33,7 @@ export class ObjectGrants {
   readonly #grants: Record<Kind, Grant | null> = { slot: null, load: null, decoding: null, timer: null };
   /** Set while a load waits. */
   #refusal: TimerHandle | null = null;
+  #wasCappedAtLoad = false;
 
   constructor(object: WaitingObject) {
     this.#object = object;
@@ -103,10 +106,19 @@ export class ObjectGrants {
 
   // Memory
 
+  /** Whether the heap has filled between the start of its load and its first method, which may fill the object. */
+  get isLoadOvertaken(): boolean {
+    return this.has("load") && !this.#wasCappedAtLoad && this.#object.host.scheduler.memory.isFull;
+  }
+
   /** Whether the load has to wait: the object is then resumed, or refused. */
   delaysLoad(): boolean {
+    const { scheduler } = this.#object.host;
+    if (this.isLoadOvertaken) this.keepOnly(ALL_BUT_LOAD);
     if (this.#grants.load !== null) return this.awaits("load");
-    this.#grants.load = this.#object.host.scheduler.askLoad(() => {
+    this.#wasCappedAtLoad = scheduler.memory.isCapped;
+    this.#grants.load = scheduler.askLoad(() => {
+      this.#wasCappedAtLoad = scheduler.memory.isCapped;
       this.#refusal?.cancel();
       this.#object.resume();
     });
@@ -128,7 +140,7 @@ export class ObjectGrants {
       if (this.has("decoding")) resolve();
     });
     if (!scheduler.memory.isFull) return;
-    this.keepOnly({ slot: true, load: false, timer: true });
+    this.keepOnly(ALL_BUT_LOAD);
     throw new KvorumError("overloaded");
   }
 

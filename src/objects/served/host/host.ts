@@ -308,8 +308,12 @@ export class ServerHost implements HostServices {
     this.scheduler.memory.remove(live);
   }
 
+  isPinned(name: string): boolean {
+    return this.#pins.has(name);
+  }
+
   evict(live: LiveObject): boolean {
-    if (this.#pins.has(live.name)) return false;
+    if (this.isPinned(live.name)) return false;
     if (live.loaded !== null) this.shortage.evicted++;
     this.#giveUp(live);
     return true;

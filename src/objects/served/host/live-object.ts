@@ -65,6 +65,7 @@ type Host = HostServices & {
   readonly loadReports: ReportThrottle;
   readonly socketIndex: SocketIndex;
   readonly streams: OpenStreams;
+  isPinned(name: string): boolean;
   /** Gives up an object to free its memory, unless something pins it. */
   evict(object: LiveObject): boolean;
   onLoadRefused(object: LiveObject): void;
@@ -160,6 +161,10 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     return (
       this.#isLoading || this.#commitQueue?.isIdle === false || this.activation?.triggers?.hasTurn === true
     );
+  }
+
+  get isInUse(): boolean {
+    return (this.#runner?.running ?? null) !== null || this.host.isPinned(this.name);
   }
 
   /** Work that only waits for a slot is stored, and the index brings the object back for it. */
@@ -385,6 +390,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
       if (queue.wait !== null) return;
       if (commitQueue.isEmpty && (this.loaded?.state.graph.needsReload === true || this.store.mayExpire))
         this.unload("its object is loaded again");
+      else if (this.#grants?.isLoadOvertaken === true && commitQueue.isEmpty) this.unload("the heap is full");
       if (this.activation === null) return this.guard(() => this.#load());
       queue.wait = this.#startNext(this.activation);
       if (queue.wait !== null) return;
