@@ -222,8 +222,8 @@ test.each(["new", "stored"])("a generator fails if it changes a %s row that a tr
         const row = { number: -2 };
         rows.set("a", row);
         await sleep(100);
-        row.number--;
-        if (storesAgain) rows.set("a", row);
+        if (storesAgain) rows.set("a", { number: row.number - 1 });
+        else row.number--;
       };
     await expect(stream(change(false))).rejects.toThrow("Kvorum freezes");
     await stream(change(true));
