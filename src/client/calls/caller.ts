@@ -9,6 +9,7 @@ import { NullArray, type Reply } from "../../core/reply.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallSpec, Target } from "../machine/call.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";
+import { currentRerun } from "./rerun.ts";
 import { contexts } from "../process/contexts.ts";
 import { encodeText } from "./utf8.ts";
 import { fenceCheck } from "./fence.ts";
@@ -79,7 +80,7 @@ export class Caller {
     operation: ClientOperation,
     options: ReadOptions & OfQuorum & OfClosed & Pick<CallSpec, "isUrgent"> = {},
   ): Promise<Reply> {
-    if (!this.#isOfServer) contexts.rerun?.()?.onRead(target);
+    if (!this.#isOfServer) currentRerun()?.onRead(target);
     const { hedgeAfter } = "hedgeAfter" in options ? options : this.#defaults;
     const merging = this.#mergingKeyspace(target);
     if (merging !== null) {
@@ -122,7 +123,7 @@ export class Caller {
     operation: ClientOperation,
     kind: WriteKind,
     options: WriteOptions = {},
-    rerun = contexts.rerun?.(),
+    rerun = currentRerun(),
   ): Promise<Reply> {
     if (rerun === undefined || kind === "harmless") return this.write(target, operation, kind, options);
     const takesKey = this.#mergingKeyspace(target) === null;

@@ -2,6 +2,7 @@
 import type { ClientOperation } from "../../api/transport.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Target } from "../machine/call.ts";
+import { contexts } from "../process/contexts.ts";
 import type { WriteKind, WriteOptions } from "./options.ts";
 
 export interface UserWrite {
@@ -21,3 +22,12 @@ export interface Rerun {
   /** Throws `bad-request`, for a write that no key can protect. `step` is what to do instead. */
   refuse(what: string, step: string): never;
 }
+
+/** Beside the other contexts, since all copies of the package share it. */
+const shared = contexts as { rerun?: () => Rerun | undefined };
+
+/** Undefined unless the writes of the running code must be kept from repeating. */
+export const currentRerun = (): Rerun | undefined => shared.rerun?.();
+
+/** For a server of objects. */
+export const findRerunsWith = (find: () => Rerun | undefined): void => void (shared.rerun = find);

@@ -19,7 +19,7 @@ import type { Values } from "../schema/values.ts";
 import { type ChannelConnection, connectionOf } from "./connection.ts";
 import { publisherOf } from "./publisher.ts";
 import { type SubscribeOptions, Subscription } from "./subscription.ts";
-import { contexts } from "../process/contexts.ts";
+import { currentRerun } from "../calls/rerun.ts";
 
 const SUBSCRIBE_OPTIONS: OptionNames<SubscribeOptions> = {
   pattern: "match glob prefix topic topics",
@@ -73,7 +73,7 @@ export class Channel<In, Out = In> {
    */
   async publish(message: In, options: Bounds = {}): Promise<number> {
     checkOptions(options, BOUNDS);
-    contexts.rerun?.()?.refuse("publish()", "Publish through writes(db)");
+    currentRerun()?.refuse("publish()", "Publish through writes(db)");
     return this.#publish(this.#values.encode(message), options);
   }
 

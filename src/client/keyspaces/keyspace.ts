@@ -43,7 +43,7 @@ import {
   scanned,
   type ScanOptions,
 } from "./scan.ts";
-import { contexts } from "../process/contexts.ts";
+import { currentRerun } from "../calls/rerun.ts";
 
 /** Operations that every type of data has. */
 export class KeyOperations {
@@ -324,7 +324,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     options?: WriteOptions,
     kind: WriteKind = "plain",
   ): Promise<R> {
-    const rerun = contexts.rerun?.();
+    const rerun = currentRerun();
     return this.#single(make, options, WRITE_OPTIONS, (target, command) =>
       this.#caller.writeOnce(target, command, kind, options, rerun),
     );
@@ -359,7 +359,7 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     kind: Exclude<WriteKind, "harmless">,
     options?: WriteOptions,
   ): Promise<readonly Reply[] | null> {
-    const rerun = contexts.rerun?.();
+    const rerun = currentRerun();
     const calls = await commandsOf(operations);
     const keys = [...operations, ...watched].map(({ key }) => key);
     const isHarmless = operations.every(({ write }) => !write);

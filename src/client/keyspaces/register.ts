@@ -29,7 +29,7 @@ import { type EntryPage, type PageOptions, type ScanOptions, scanned } from "./s
 import { untilSwapped, type UpdateOptions, type Updater } from "./update.ts";
 import * as keyCalls from "../../api/types/key/calls.ts";
 import * as stringCalls from "../../api/types/string/calls.ts";
-import { contexts } from "../process/contexts.ts";
+import { currentRerun } from "../calls/rerun.ts";
 
 /** The reads available in transactions. */
 const READS = [...KEY_READS, "get"] as const;
@@ -284,7 +284,7 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   async update(key: string, change: Updater<In, Out>, options: UpdateOptions = {}): Promise<Out | undefined> {
     // Accept `keepExpiry`, as `set` does: it is the default here.
     checkOptions(options, UPDATE_OPTIONS, { keepExpiry: "" });
-    contexts.rerun?.()?.refuse("update()", "Keep the value in an object, or set it through writes(db)");
+    currentRerun()?.refuse("update()", "Keep the value in an object, or set it through writes(db)");
     const { caller, operations: at } = this;
     const { expiresIn, fence } = options;
     const expiry: Expiry =

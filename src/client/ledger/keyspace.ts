@@ -30,7 +30,7 @@ import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { waitFor } from "../watch/waiting.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
-import { contexts } from "../process/contexts.ts";
+import { currentRerun } from "../calls/rerun.ts";
 import { type LedgerCondition, LedgerOperations } from "./operations.ts";
 import { jsonEntry, type Receipt } from "./receipts.ts";
 import { TamperedError } from "./tampered-error.ts";
@@ -112,7 +112,7 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     options?: LedgerCondition & ConditionalWriteOptions & Choices,
   ): Promise<Receipt> {
     // An older entry with the same data must not pass for this one, unless the call may be a repetition.
-    const mayRepeat = options?.idempotencyKey !== undefined || contexts.rerun?.() !== undefined;
+    const mayRepeat = options?.idempotencyKey !== undefined || currentRerun() !== undefined;
     const earliest = mayRepeat ? 0 : (this.trusted(key)?.size ?? 0);
     const data = encodedAll(values, this.operations.values.encode);
     const { length } = values;

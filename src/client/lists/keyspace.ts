@@ -18,7 +18,7 @@ import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transacti
 import { STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import { checkEnd, END_OPTIONS, type ListEnd, ListOperations, type ListRange } from "./operations.ts";
-import { contexts } from "../process/contexts.ts";
+import { currentRerun } from "../calls/rerun.ts";
 
 /** The reads available in transactions. Writes return nothing there: `get` a value, then `pop` it. */
 const READS = [...KEY_READS, "get", "indexOf", "range", "size"] as const;
@@ -192,7 +192,7 @@ class BlockingPops {
         "contradiction",
         "A pop that waits is exactly-once, and takes no idempotency key.",
       );
-    contexts.rerun?.()?.refuse("A pop that waits", "Leave wait out");
+    currentRerun()?.refuse("A pop that waits", "Leave wait out");
     const { driver } = this.#caller;
     const waiter = word(this.#newWaiter());
     const key = command.keys[0]!;

@@ -2,7 +2,6 @@
  * Chooses the asynchronous context of users' code. Frameworks keep a request's cookies or tenant there, and Kvorum's
  * queues, timers and connections have the context of whichever request happened to start them.
  */
-import type { Rerun } from "../calls/rerun.ts";
 import { logError, notify } from "../user-code.ts";
 import { asyncHooks, promiseHooks } from "./modules.ts";
 
@@ -16,8 +15,6 @@ interface Shared {
   carry?: <R>(body: () => R) => () => R;
   /** Set by a server of objects. Returns the writes that a request of the running code must follow. */
   earlierWrites?: () => PendingWrites | undefined;
-  /** Set by a server of objects. Returns undefined unless the writes of the running code must be kept from repeating. */
-  rerun?: () => Rerun | undefined;
 }
 
 /** Calls back once their commit has ended. */

@@ -10,7 +10,7 @@ import { type Declared, RemoteQueue } from "./remote.ts";
 import { checkJobOptions, JOB_OPTIONS } from "./option-names.ts";
 import { checkOptions } from "../calls/check-options.ts";
 import * as queueCalls from "../../api/types/queue/calls.ts";
-import { contexts } from "../process/contexts.ts";
+import { currentRerun } from "../calls/rerun.ts";
 
 type Encoding<In> = Pick<Declared<In, unknown, never>, "values" | "defaults">;
 
@@ -89,7 +89,7 @@ export async function enqueue<In>(
   jobs: readonly NewJob<In>[],
   options?: WriteOptions,
 ): Promise<Enqueued[]> {
-  const rerun = contexts.rerun?.();
+  const rerun = currentRerun();
   const all = encoded(encoding, jobs);
   const parts = partsOf(all instanceof Promise ? await all : all, ({ data }) => data.length);
   if (parts.length > 1 && options?.idempotencyKey !== undefined)

@@ -34,7 +34,7 @@ import {
   type StreamQuery,
   type StreamRange,
 } from "./operations.ts";
-import { contexts } from "../process/contexts.ts";
+import { currentRerun } from "../calls/rerun.ts";
 
 /** The reads available in transactions. */
 const READS = [...KEY_READS, "size", "range", "pending"] as const;
@@ -170,7 +170,7 @@ export class StreamKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
         .writeOnce(this.#target(inside), { kind: "command", name, args }, "conditional", options)
         .then((reply) => this.operations.decoded(decode(reply)));
     if (wait === 0) return once();
-    contexts.rerun?.()?.refuse("A take that waits", "Leave wait out");
+    currentRerun()?.refuse("A take that waits", "Leave wait out");
     const waiting = {
       key: inside,
       line: `group ${group}`,

@@ -14,7 +14,7 @@ import { AttemptLimits } from "./attempt-limits.ts";
 import { Attempt, type CommitSender, type Snapshot } from "./attempt.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "./scope.ts";
 import { Turns } from "./turns.ts";
-import { contexts } from "../process/contexts.ts";
+import { currentRerun } from "../calls/rerun.ts";
 
 export interface TransactionOptions {
   /** Milliseconds for all attempts together; at most ten minutes. Default 30 000. */
@@ -55,7 +55,7 @@ export async function transact<Tx, R>(
   const { clock, random } = caller.driver;
   const turns = new Turns(caller);
   // A commit that is sent in another way ends a job, and so cannot repeat.
-  const rerun = send === undefined ? contexts.rerun?.() : undefined;
+  const rerun = send === undefined ? currentRerun() : undefined;
   let snapshot: Snapshot | null = null;
   try {
     for (let made = 1; ; made++) {

@@ -2,7 +2,8 @@
  * `app.as`: the client of a page, connected to its gateway within the process. So both get the same from the same
  * code.
  */
-import { captureContext, contexts } from "../../client/process/contexts.ts";
+import { currentRerun } from "../../client/calls/rerun.ts";
+import { captureContext } from "../../client/process/contexts.ts";
 import { inTime } from "../../client/user-code.ts";
 import { ownCopy } from "./read-view.ts";
 import { connectPage } from "../page/connect.ts";
@@ -81,7 +82,7 @@ export function asVisitor(connections: PageConnections, visitor: Visitor): AsVis
     return {
       get call() {
         const { call } = at(key ? (keyed ??= connect(key)) : (caller ??= connect()));
-        const rerun = key ? undefined : contexts.rerun?.();
+        const rerun = key ? undefined : currentRerun();
         if (rerun === undefined) return call;
         const { definition } = connections.core.exposed(keyspace);
         return new Proxy(call, {

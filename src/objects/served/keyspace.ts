@@ -12,6 +12,7 @@ import { checkOptions } from "../../client/calls/check-options.ts";
 import { nameText } from "../../client/calls/name-text.ts";
 import { BOUNDS, type Bounds } from "../../client/calls/options.ts";
 import type { Names } from "../../client/schema/names.ts";
+import { findRerunsWith } from "../../client/calls/rerun.ts";
 import { contexts } from "../../client/process/contexts.ts";
 import { KvorumError } from "../../core/errors.ts";
 import {
@@ -174,7 +175,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
       else host.report(error);
     });
     contexts.earlierWrites = () => currentRun()?.earlierWrites();
-    contexts.rerun = () => currentMaker()?.rerun;
+    findRerunsWith(() => currentMaker()?.rerun);
     const host: ServerHost = new ServerHost(this.#caller.forServer(), this.#names, definition, terms);
     await host.start();
     this.#isServedHere = true;
