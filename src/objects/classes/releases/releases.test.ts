@@ -223,6 +223,10 @@ class OldWorker extends Worker {
   }
 }
 class NextWorker extends Worker {
+  /** Only a call that the old build cannot run takes an object from its running work. */
+  beginNext(method: string): void {
+    this.begin(method);
+  }
   async *_added(line: string): AsyncGenerator<void> {
     yield* this._kept(line);
   }
@@ -237,9 +241,11 @@ test.each([
     const begin = async (Class: typeof Worker, options: Options, work: string): Promise<void> => {
       await serve(declare(Class, options));
       const db = await sim.connect({
-        keyspaces: { rooms: served(Class, { shards: 1, readOnly: ["shape"], ...options }) },
+        keyspaces: {
+          rooms: served(Class as typeof NextWorker, { shards: 1, readOnly: ["shape"], ...options }),
+        },
       });
-      await db.rooms.get("a").call.begin(work);
+      await db.rooms.get("a").call[Class === OldWorker ? "begin" : "beginNext"](work);
     };
     await begin(OldWorker, one, "_removed");
     await begin(NextWorker, two, method);
