@@ -123,23 +123,21 @@ test("the length of a stack does not change a simulated run", async () => {
   expect(fingerprints.size).toBe(1);
 });
 
-test("an error that comes from an idempotency key says so, and keeps its message", () =>
+test("only a PublicError comes from an idempotency key, says so, and keeps its message", () =>
   simulate({ keyspaces, ...CALM }, async ({ db }) => {
-    const { logs, ada } = await start(db);
+    const { ada } = await start(db);
     const key = { idempotencyKey: "k" };
     const board = await db.boards.open("a");
-    const hidden = expect.stringContaining("idempotency key");
-    for (const [call, message] of [
-      [() => db.shows.get("a", key).call.fail("no"), "no"],
-      [() => board.with(key).call.fail("no"), "no"],
-      [() => ada.shows.get("b", key).call.act("public"), "Sold out."],
-      [() => ada.boards.get("c", key).call.fail("no"), hidden],
-      [() => ada.shows.get("c", key).call.fail("no"), hidden],
-    ] as const) {
-      expect(await caught(call())).not.toHaveProperty("stored");
-      await expect(call()).rejects.toMatchObject({ stored: true, message });
-    }
-    expect(logs.at(-1)).toMatch(/lineThatThrows[^]*idempotency key/);
+    for (const call of [
+      () => db.shows.get("a", key).call.fail("no"),
+      () => board.with(key).call.fail("no"),
+      () => ada.boards.get("c", key).call.fail("no"),
+      () => ada.shows.get("c", key).call.fail("no"),
+    ])
+      for (let i = 0; i < 2; i++) expect(await caught(call())).not.toHaveProperty("stored");
+    const act = () => ada.shows.get("b", key).call.act("public");
+    expect(await caught(act())).not.toHaveProperty("stored");
+    await expect(act()).rejects.toMatchObject({ stored: true, message: "Sold out." });
   }));
 
 test("a visitor reads neither the position of an argument, nor that they have aborted a slow method", () =>
