@@ -194,7 +194,7 @@ test.each(["run", "stream"] as const)("a trigger that throws, loops or writes to
   })(),
 );
 
-test.each([0, 500])("background work ends if its trigger throws, %i ms before its own end", (rest) =>
+test.each([0, 500])("background work fails if its trigger throws, %i ms before its own end", (rest) =>
   play(async ({ run, errors, expectChanges }) => {
     await run(fill(1));
     hook = refuseNegative;
@@ -207,7 +207,9 @@ test.each([0, 500])("background work ends if its trigger throws, %i ms before it
     await run(() => servedContext().start("stream", scripts.push(work) - 1));
     await sleep(5_000);
     expect([attempts, errors.splice(0)]).toEqual([1, [expect.stringContaining("negative")]]);
-    expect(await run(() => servedContext().cancel("stream"))).toBe(false);
+    expect(await run(() => servedContext().background.map(({ error }) => error))).toEqual([
+      "A trigger has failed on its changes.",
+    ]);
     await expectChanges(1);
   })(),
 );
