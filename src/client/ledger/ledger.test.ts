@@ -31,7 +31,7 @@ function open(heads?: HeadStore): LedgerKeyspace<string> {
   const ask = async (_target: unknown, { name, args }: ClientCommand): Promise<Reply> =>
     edit(accepted(shard.write(call(name, ...args))[0]!) as Reply[], name);
   return ledger({ codec: text(), ...(heads && { heads }) }).open(
-    { read: ask, write: ask, driver: { transport: {} } } as unknown as Caller,
+    { read: ask, write: ask, writeOnce: ask, driver: { transport: {} } } as unknown as Caller,
     new Names("default"),
   );
 }

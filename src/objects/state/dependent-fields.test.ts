@@ -167,6 +167,7 @@ test("a stored secret goes when its field becomes transient, and a rollback star
 test("a constructor that connects at once is given no other valid host or port", () => {
   const seen = new Set<string>();
   class Connecting {
+    sent = 0;
     constructor({ host, port, text }: { host: string; port: number; text: string }) {
       for (const url of [`redis://${host}:${port}`, `redis://${host}:${text}`])
         if (URL.canParse(url)) seen.add(url.toLowerCase());
