@@ -1,4 +1,4 @@
-/** Timers, messages and background work without arguments, in a deploy and in a rollback. */
+/** Timers, messages and background work in a deploy and in a rollback. */
 import { expect, test } from "vitest";
 import { served, servedContext } from "../../../src/entries/client.ts";
 import { simulate, type Simulation } from "../../../src/entries/testing.ts";
@@ -29,7 +29,7 @@ function build(release: string) {
   return { rooms: served(Room, { shards: 1, release }) };
 }
 
-test("they move their object to their release if that is up, and otherwise run", () =>
+test("without arguments, they move their object to their release if that is up, and otherwise run", () =>
   simulate({ keyspaces: build("1"), nodes: 1, seed: 1, faults: [] }, async (sim) => {
     const serve = async (release: string) => {
       const server = sim.spawn(`server ${release}`, (db) => db.rooms.serve(), { keyspaces: build(release) });
@@ -46,4 +46,37 @@ test("they move their object to their release if that is up, and otherwise run",
     await call.plan();
     next.kill();
     expect(await marksOf("a")).toBe("11");
+  }));
+
+test("work that moves its object begins at once, although the next server gives up idle objects before their wake", () =>
+  simulate({ keyspaces: build("1"), nodes: 1, seed: 1, faults: [] }, async (sim) => {
+    const done: string[] = [];
+    class Room {
+      plan(): void {
+        servedContext().start("_work", "with an argument, so that it waits for its release");
+      }
+      async *_work(_text: string): AsyncGenerator<void> {
+        yield await sim.sleep(1000);
+        done.push(servedContext().name);
+      }
+    }
+    const of = (release: string) => ({ keyspaces: { rooms: served(Room, { shards: 1, release }) } });
+    const serve = (release: string) =>
+      sim.spawn(
+        `server ${release}`,
+        (db) => db.rooms.serve({ idle: 300, onError: () => undefined }),
+        of(release),
+      );
+    await serve("1").ready();
+    const next = serve("2");
+    await next.ready();
+    const { rooms } = await sim.connect(of("2"));
+    const names = [..."abcdefgh"];
+    await Promise.all(names.map((name) => rooms.get(name).call.plan()));
+    next.kill();
+    await sim.sleep(15_000);
+    expect(done).toEqual([]);
+    next.restore();
+    await sim.sleep(25_000);
+    expect(done.toSorted()).toEqual(names);
   }));

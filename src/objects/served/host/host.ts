@@ -65,9 +65,11 @@ const SETTLE_DELAY_MS = 500;
 /** An object is compacted after one to two such periods without work. */
 const COMPACT_AFTER_MS = 1_000;
 
-/** A state that the directory hands over: it tells the next owner that it was chosen on purpose. */
+/**
+ * The states that the directory hands over. Both have the next owner load the object at once, since its background work
+ * may wait for that owner, and has no caller. The first also tells it that it was chosen on purpose.
+ */
 const MOVED = "moved";
-/** This one has the next owner load the object at once, since its background work waits for that owner. */
 const DRAINED_WITH_WORK = "drained with work";
 
 const PERMITTED_KINDS: ReadonlySet<string> = new Set(["call", "pull"]);
@@ -276,7 +278,7 @@ export class ServerHost implements HostServices {
   #acquire(name: string, state: unknown): void {
     const { driver } = this.caller;
     if (state === MOVED) this.deploys.placement.onMovedHere(name);
-    if (state === DRAINED_WITH_WORK)
+    if (state === MOVED || state === DRAINED_WITH_WORK)
       driver.defer(() =>
         this.take(name, { kind: "due", slot: null, ...event(uniqueId(driver), this.time()) }),
       );
