@@ -18,6 +18,7 @@ import type { LoadedState } from "../storage/loaded-state.ts";
 import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
 import { cancelWork, pendingEnding, scheduleMissedEndings, startWork } from "../schedule/endings.ts";
+import { orderOldWork } from "../schedule/old-data/replacing-work.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import { WaitingWork, type Why, whyOf } from "./waiting-work.ts";
 
@@ -205,6 +206,7 @@ export class ScheduleRunner implements SendingObject {
     const schedule = this.#schedule;
     if (schedule === null) return;
     scheduleMissedEndings(this.host, schedule);
+    orderOldWork(schedule.timers, schedule.work);
     if (this.dueTimer() !== null) {
       const handle = this.host.caller.driver.clock.setTimer(MAX_TIMERS_MS, () => {
         this.#endCatchUp();
