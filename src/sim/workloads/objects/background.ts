@@ -1,9 +1,11 @@
 /**
  * Objects that write texts in the background, while their owners are killed, paused, cut off and drained, and one
  * server has an older class. The work of each call has to end once, with its whole text, or be cancelled, and then
- * have its ending once. Names change as time passes, so that many objects are left with work and no caller.
+ * have its ending once, before the work that replaces it begins. Work that fails has to stay. Names change as time
+ * passes, so that many objects are left with work and no caller.
  */
 import type { Database } from "../../../client/connect.ts";
+import { KvorumError } from "../../../core/errors.ts";
 import { ACCESS } from "../../../objects/classes/access.ts";
 import { servedContext } from "../../../objects/served/context.ts";
 import { served, type ServedOf } from "../../../objects/served/declare.ts";
@@ -29,6 +31,11 @@ const ERASURES = "erasures";
 /** All work has ended within this time after the last fault and call. */
 const END_LIMIT_MS = 40_000;
 
+/** Endings fail for this long after a cancellation. */
+const ENDINGS_FAIL_MS = 200;
+
+const startsFailingWork = (id: number): boolean => id % 4 === 0;
+
 const tokensOf = (id: number): string[] =>
   Array.from({ length: 6 }, (_, at) => `token ${at} of the call ${id}; `);
 
@@ -39,11 +46,15 @@ class Writer extends Journal {
   last: readonly [call: number, work: string] | null = null;
   /** The calls whose work has ended, until its ending has run. */
   outcomes = new Map<number, string>();
+  endingsFailUntil = 0;
+  /** The calls whose work has begun before the ending of the work that they have cancelled. */
+  early: number[] = [];
   ticks = 0;
   lines: Line[] = [];
 
-  override append(id: number): number {
-    this.last = [id, servedContext().start(this._method(), id)];
+  override append(id: number, replaced = -1): number {
+    this.last = [id, servedContext().start(this._method(), id, replaced)];
+    if (startsFailingWork(id)) servedContext().start("_fail");
     return super.append(id);
   }
 
@@ -61,7 +72,10 @@ class Writer extends Journal {
     if (servedContext().cancel(work)) {
       if (!this.outcomes.has(call)) this._report(call, null);
       this.outcomes.set(call, "cancelled");
-    } else if (this.outcomes.get(call) === "returned") this.outcomes.set(call, "missed by cancel");
+      this.endingsFailUntil = Date.now() + ENDINGS_FAIL_MS;
+      return this.append(id, call);
+    }
+    if (this.outcomes.get(call) === "returned") this.outcomes.set(call, "missed by cancel");
     return this.append(id);
   }
 
@@ -97,6 +111,7 @@ class Writer extends Journal {
   }
 
   _onWritten(id: number): void {
+    if (Date.now() < this.endingsFailUntil) throw new KvorumError("aborted", ON_PURPOSE);
     const { db, name, send, ended } = servedContext<Db>();
     send(db.sim, ENDINGS).note(name, id, ended!.outcome === this.outcomes.get(id) ? null : ended!.outcome);
     this.outcomes.delete(id);
@@ -108,13 +123,22 @@ class Writer extends Journal {
     send(db.sim, ERASURES).note(name, id, null);
   }
 
-  /** Only work that goes on after its ending leaves one. */
-  leftDrafts(): number {
-    return this.drafts.size;
+  /** What is wrong once all endings have run. */
+  problem(): string | null {
+    const kept = servedContext().background.filter(({ method }) => method === "_fail");
+    if (kept.length !== this.ids.filter(startsFailingWork).length) return "work that has failed is not kept";
+    if (this.early.length > 0) return "work has begun before the ending of the work that it replaces";
+    return this.drafts.size > 0 ? "a draft has outlasted its work" : null;
   }
 
-  async *_write(id: number): AsyncGenerator<void> {
+  async *_fail(): AsyncGenerator<void> {
+    yield;
+    throw new KvorumError("aborted", ON_PURPOSE);
+  }
+
+  async *_write(id: number, replaced: number): AsyncGenerator<void> {
     const { signal } = servedContext();
+    if (this.outcomes.has(replaced)) this.early.push(id);
     this.drafts.set(id, "");
     for (const token of tokensOf(id)) {
       yield;
@@ -140,8 +164,8 @@ class NextWriter extends Writer {
     return "_writeAnew";
   }
 
-  async *_writeAnew(id: number): AsyncGenerator<void> {
-    yield* this._write(id);
+  async *_writeAnew(id: number, replaced: number): AsyncGenerator<void> {
+    yield* this._write(id, replaced);
   }
 }
 
@@ -267,6 +291,7 @@ async function recordEnd(
     recorder.see({ session: "test", f: "effects", key, value: "end of the work" }, ended);
     const run = endings.flatMap(([object, id]) => (object === key ? id : []));
     recorder.see({ session: "test", f: "effects", key, value: "ending" }, run);
-    if ((await db.sim.get(key).call.leftDrafts()) > 0) recorder.refuse(key, "a draft has outlasted its work");
+    const problem = await db.sim.get(key).call.problem();
+    if (problem !== null) recorder.refuse(key, problem);
   }
 }

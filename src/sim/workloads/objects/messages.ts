@@ -1,19 +1,22 @@
 /**
  * Objects that send messages and set timers, while their owners are killed, paused, cut off and drained. Each
  * call of a sender has to show in a ledger once by each route. Names change as time passes, so that many
- * senders are left with work and no caller.
+ * senders are left with work and no caller. A method that runs twice writes once, and no call passes a due timer.
  */
 import type { Database } from "../../../client/connect.ts";
+import { counter } from "../../../client/keyspaces/declare.ts";
+import type { Counter } from "../../../client/schema/keyspaces.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { context } from "../../../objects/classes/context.ts";
 import { replicated, type ReplicatedOf } from "../../../objects/replicated/declare.ts";
 import { servedContext } from "../../../objects/served/context.ts";
 import { served, type ServedOf } from "../../../objects/served/declare.ts";
+import { MAX_TIMERS_MS } from "../../../objects/served/owner/order.ts";
 import { MethodError } from "../../../objects/state/errors.ts";
 import { checkedChoice } from "../../checkers/checked-choice.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import type { Simulation } from "../../testing/types.ts";
-import { below, Journal, ON_PURPOSE } from "./journal.ts";
+import { below, Journal, ON_PURPOSE, sleep } from "./journal.ts";
 import { drawLimits } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
@@ -22,7 +25,11 @@ const ORDERED = ["message", "message to a replicated object", "message of an era
 const ROUTES = [...ORDERED, "refund", "timer", "schedule"] as const;
 
 type Line = readonly [route: (typeof ROUTES)[number], sender: string, id: number];
-type Keyspaces = { readonly sim: ServedOf<Sender>; readonly copies: ReplicatedOf<Ledger> };
+type Keyspaces = {
+  readonly sim: ServedOf<Sender>;
+  readonly copies: ReplicatedOf<Ledger>;
+  readonly relays: Counter;
+};
 type Db = Database<Keyspaces>;
 
 const SERVERS = 3;
@@ -32,6 +39,8 @@ const LEDGER = "ledger";
 const RELAYED = "relayed";
 /** All has arrived within this time after the last fault and call. */
 const ARRIVAL_LIMIT_MS = 20_000;
+/** The clocks of two processes drift apart by less than this in a run. */
+const DRIFT_MS = 200;
 const REPORTING = { onError: throwUnlessOfKvorum } as const;
 
 class Ledger extends Journal {
@@ -98,11 +107,36 @@ class Sender extends Ledger {
   /** Slow, so that it often runs twice. */
   async relay(id: number): Promise<number> {
     const { db, now } = servedContext<Db>();
+    await db.relays.increment(`${id}`);
     await db.sim.get("mirror").call.echo(now);
     const copy = await db.copies.open(RELAYED, REPORTING);
     const length = await copy.call.append(id).finally(() => copy.close());
-    await new Promise((resolve) => setTimeout(resolve, 1000));
+    await sleep(1000);
     return length;
+  }
+
+  /** The offer expires behind a slow timer, so that a call finds it due. */
+  offer(): void {
+    servedContext().timers.set("dawdle", { after: 0 });
+    servedContext().timers.set("expire", { after: 1 });
+  }
+
+  dawdle(): Promise<void> {
+    return sleep(MAX_TIMERS_MS);
+  }
+
+  expire(): void {}
+
+  /** A method's call counts from its arrival, so only the clock of the offer's owner matters. */
+  askOffer(name: string, madeAt: number): Promise<boolean> {
+    return servedContext<Db>().db.sim.get(name).call.hasPassedTimer(madeAt);
+  }
+
+  /** It is the only call that waits here, so it may pass timers only after its own wait (OR4 in owner/ORDER.md). */
+  hasPassedTimer(madeAt: number): boolean {
+    const { now, timers } = servedContext();
+    const longestWait = Date.now() - madeAt + DRIFT_MS;
+    return longestWait < MAX_TIMERS_MS && (timers.get("expire")?.at ?? Infinity) < now - longestWait;
   }
 }
 
@@ -113,11 +147,12 @@ export function objectMessages(options: SimulationOptions): ObjectWorkload<Keysp
       keyspaces: {
         sim: served(Sender, choice),
         copies: replicated(Ledger, { shards: 1, snapshotEvery: 20 }),
+        relays: counter({ shards: 1 }),
       },
     },
     promises: { keepsOrder: true },
     async test(simulation, recorder, isHealed) {
-      const { run, sleep, spawn } = simulation;
+      const { run, spawn } = simulation;
       for (let i = 1; i <= SERVERS; i++) {
         spawn(`server ${i}`, async (db) => {
           for (;;) {
@@ -136,7 +171,11 @@ export function objectMessages(options: SimulationOptions): ObjectWorkload<Keysp
         run(`caller ${i + 1}`, async (db, incarnation) => {
           const calls: Promise<void>[] = [];
           for (; !isHealed(); await sleep(below(400)))
-            calls.push(callOne(db, recorder, `caller ${i + 1}.${incarnation}`));
+            calls.push(
+              below(8) === 0
+                ? callLate(db, recorder)
+                : callOne(db, recorder, `caller ${i + 1}.${incarnation}`),
+            );
           await Promise.all(calls);
         }),
       );
@@ -163,16 +202,30 @@ function callOne({ sim }: Db, recorder: Recorder, session: string): Promise<void
   );
 }
 
-/** A relayed call may have run even if its relay failed. A mismatch means that `now` has not repeated. */
-function asUnknown(error: unknown, recorder: Recorder): never {
-  const isOfFault =
-    (error instanceof MethodError || error instanceof KvorumError) && error.code !== undefined;
-  if (isOfFault && error.code === "idempotency-mismatch")
-    recorder.see({ session: "test", f: "mismatch", key: RELAYED }, error.message);
-  throw isOfFault ? new KvorumError("unknown") : error;
+async function callLate({ sim }: Db, recorder: Recorder): Promise<void> {
+  const name = `offer ${recorder.nextId()}`;
+  try {
+    await sim.get(name).call.offer();
+    await sleep(2 * DRIFT_MS + below(MAX_TIMERS_MS));
+    if (await sim.get(`asker of ${name}`).call.askOffer(name, Date.now()))
+      recorder.refuse(name, "a call has passed a timer that was due when it was made");
+  } catch (error) {
+    if (!isOfFault(error)) throw error;
+  }
 }
 
-async function recordEnd({ db, sleep }: Simulation<Keyspaces>, recorder: Recorder): Promise<void> {
+const isOfFault = (error: unknown): error is MethodError | KvorumError =>
+  (error instanceof MethodError || error instanceof KvorumError) && error.code !== undefined;
+
+/** A relayed call may have run even if its relay failed. A mismatch means that `now` has not repeated. */
+function asUnknown(error: unknown, recorder: Recorder): never {
+  if (!isOfFault(error)) throw error;
+  if (error.code === "idempotency-mismatch")
+    recorder.see({ session: "test", f: "mismatch", key: RELAYED }, error.message);
+  throw new KvorumError("unknown");
+}
+
+async function recordEnd({ db }: Simulation<Keyspaces>, recorder: Recorder): Promise<void> {
   await recorder.demandAppend("sender last", (id) => db.sim.get("sender last").call.append(id));
   const [ledger, relayed] = await Promise.all([db.copies.open(LEDGER), db.copies.open(RELAYED)]);
   const deadline = Date.now() + ARRIVAL_LIMIT_MS;
@@ -185,10 +238,14 @@ async function recordEnd({ db, sleep }: Simulation<Keyspaces>, recorder: Recorde
   };
   // Before the lists are read, since a call wakes a sender whose work has been forgotten.
   let lines = await linesOf(1);
-  const keys = recorder.objects().filter((key) => key !== RELAYED);
+  const keys = recorder.objects().filter((key) => key.startsWith("sender"));
   const lists = await Promise.all(keys.map((key) => db.sim.get(key).call.list()));
   if (Date.now() <= deadline) lines = await linesOf(lists.flat().length);
-  recorder.see({ session: "test", f: "final", key: RELAYED }, [...(await relayed.sync()).ids]);
+  const ids = [...(await relayed.sync()).ids];
+  recorder.see({ session: "test", f: "final", key: RELAYED }, ids);
+  const counts = await Promise.all(ids.map((id) => db.relays.get(`${id}`)));
+  const written = ids.flatMap((id, at) => Array.from({ length: counts[at]! }, () => id));
+  recorder.see({ session: "test", f: "effects", key: RELAYED, value: "direct write" }, written);
   for (const [at, key] of keys.entries()) {
     recorder.see({ session: "test", f: "final", key }, lists[at]!);
     for (const route of ROUTES) {
