@@ -14,6 +14,11 @@ import { runAs, type Runtime } from "./globals.ts";
 /** Longer than faults keep a cluster from serving, unless they never end. */
 const TIMEOUT_MS: Millis = 60_000;
 
+/** The key of a client's option that has another build open it, for tests beside a release. */
+export const OPEN_CLIENT: unique symbol = Symbol("openClient");
+
+export type OfBuild = { readonly [OPEN_CLIENT]?: typeof openClient };
+
 /** Runs all that it delivers through `enter`. */
 class ProcessClock extends ClientClock {
   readonly #enter: (task: () => void) => void;
@@ -78,10 +83,11 @@ export class Incarnation implements Runtime {
   }
 
   /** Opens its only client, and creates the keyspaces that are missing. */
-  async connect<K extends Keyspaces>(options: ClientOptions<K>): Promise<Database<K>> {
+  async connect<K extends Keyspaces>(options: ClientOptions<K> & OfBuild): Promise<Database<K>> {
     const runtime = { clock: this.clock, random: this.random.fork("client"), name: this.name };
     const defaults = { ensure: true, directories, timeout: TIMEOUT_MS, openTimeout: TIMEOUT_MS };
-    const db = await openClient<K>(this.transport, runtime, { ...defaults, ...options });
+    const open = options[OPEN_CLIENT] ?? openClient;
+    const db = await open<K>(this.transport, runtime, { ...defaults, ...options });
     this.#client = db;
     return db;
   }
