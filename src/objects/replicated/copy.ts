@@ -136,7 +136,8 @@ export class Copy<T extends object> {
       const args = definition.encodeCall(method, values);
       // A served method that runs again makes its calls again.
       const maker = currentMaker();
-      const key = maker?.rerun?.keyOfCall(keyspace, this.name, method, givenKey) ?? givenKey;
+      const rerun = maker?.rerun;
+      const key = rerun?.keyOfCall(keyspace, this.name, method, givenKey) ?? givenKey;
       const made = givenKey === undefined && maker && (await maker.identify(keyspace, this.name));
       const send = async (identity: Identity | null): Promise<{ outcome: Outcome; thrown: unknown }> => {
         const tag = identity && tagOf(identity, maker?.onBehalfOf);
@@ -149,7 +150,9 @@ export class Copy<T extends object> {
         ? send(made ? ["session", made.origin, made.sequence, 0, made.stamp] : null)
         : withKey(keyOfUser(transport.user, key), send));
       if (typeof outcome === "string") return decodeValue(outcome, definition.classes);
-      throw errorOf(outcome, thrown);
+      const error = errorOf(outcome, thrown);
+      if (givenKey === undefined) rerun?.onFailed(error);
+      throw error;
     };
     const methods = definition.methods.map((method) => [method, (...args: unknown[]) => call(method, args)]);
     return Object.freeze(Object.fromEntries(methods)) as Calls<T>;

@@ -35,7 +35,7 @@ import { errorOf } from "../state/errors.ts";
 import { ServedAccess } from "./access.ts";
 import { Inventory } from "./caller/inventory.ts";
 import type { Outgoing } from "./caller/outgoing.ts";
-import { RequestSender } from "./caller/requests.ts";
+import { neverLeft, RequestSender } from "./caller/requests.ts";
 import { upgradeObject } from "./caller/upgrade.ts";
 import { servedReceiver } from "./messaging/wire.ts";
 import { outcomeOf } from "./network/answers.ts";
@@ -275,6 +275,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
           try {
             resolve(this.#resultOf(outgoing, answer));
           } catch (error) {
+            if (idempotencyKey === undefined) rerun?.onFailed(neverLeft(answer) ? undefined : error);
             reject(error);
           }
         });

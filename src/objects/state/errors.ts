@@ -14,6 +14,8 @@ export interface ErrorRecord {
   readonly frames?: string;
   /** Marks an answer whose error an earlier call has left under the same idempotency key. */
   readonly stored?: true;
+  /** Marks the failure of a timer or a message after direct writes, which a retry would make again. */
+  readonly hasWritten?: true;
   readonly issues?: readonly ValueIssue[];
 }
 

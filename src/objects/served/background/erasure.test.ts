@@ -47,6 +47,7 @@ class Chat {
     const { db, send, start, timers, ended, background, erase } = here();
     const price = await this.prices.get(label);
     if (this.isBroken) throw new Error("broken");
+    if (label === "silent") return void start("_answer", label, duration);
     send(db.books, "book").note(`${label} ${ended!.outcome} for ${price} beside ${background.length}`);
     timers.set("_remind", { after: 60_000, method: "_greet" });
     if (label === "last") erase();
@@ -97,12 +98,19 @@ test("an ending that erases its object runs the other endings, and not itself ag
     ]);
   }));
 
-test("work that these endings start has its ending too, unless it only repeats", () =>
+test("work that these endings start has its ending too, also with the same arguments", () =>
   play(async ({ db, call, book }) => {
-    await call.ask("a", 60_000, "b", "again");
+    await call.ask("a", 60_000, "a", "b", "silent");
     await db.chats.delete("chat");
-    expect((await book()).match(/\w+ cancelled/g)).toEqual(["a cancelled", "b cancelled", "again cancelled"]);
+    expect((await book()).match(/\w+ cancelled/g)).toEqual(["a cancelled", "a cancelled", "b cancelled"]);
     expect(await call.traces()).toEqual([]);
+  }));
+
+test("an ending that sends and starts without end refuses the erasure", () =>
+  play(async ({ db, call, book }) => {
+    await call.ask("again");
+    await expect(db.chats.delete("chat")).rejects.toThrow("has started further work 1000 times");
+    expect([await book(), await call.traces()]).toEqual(["", ["_answer"]]);
   }));
 
 test("if an ending fails, nothing is erased, and the work goes on", () =>

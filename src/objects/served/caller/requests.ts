@@ -103,6 +103,11 @@ function areReads(from: Pending | null): boolean {
   return true;
 }
 
+const unsent = new WeakSet<object>();
+
+/** Whether the call of a method has failed without running. Its error cannot say so, because of the method's other runs. */
+export const neverLeft = (outcome: Answer | KvorumError): boolean => unsent.has(outcome);
+
 export const directoryOf = ({ driver, defaultTimeout }: Caller, names: Names): Remote =>
   new Remote(driver, decodeText(names.inside(SERVERS_KEY)), defaultTimeout);
 
@@ -410,6 +415,8 @@ export class RequestSender {
     if (line.first === null) this.#lines.delete(line.id);
     this.#pending.delete(call.number);
     call.unlisten();
+    if (outcome instanceof KvorumError && call.outgoing.madeBy !== null && call.unanswered === 1)
+      unsent.add(outcome);
     call.settle(outcome);
   }
 

@@ -39,6 +39,15 @@ const dropsEnding = (): KvorumError =>
     ),
   );
 
+const skipsWrites = (): KvorumError =>
+  refusal(
+    new KvorumError(
+      "idempotency-mismatch",
+      "An earlier call with this key has failed after more direct writes than this one made, and may have undone some.",
+      "End a method that undoes its writes with a PublicError, and then use a new key.",
+    ),
+  );
+
 type RunningObject = StreamingObject & {
   readonly connections: ObjectSockets;
   readonly grants: ObjectGrants;
@@ -292,6 +301,7 @@ export class TaskRunner {
       run.tableDraft?.release(!outcome.ok);
       let error = outcome.ok ? null : outcome.error;
       if (!outcome.ok && run.delivery !== null) error = withFrames(outcome.error, outcome.thrown);
+      if (error !== null && run.directWriteCount > 0) error = { ...error, hasWritten: true };
       const receipt = scheduleRunner.onEnded(task, run, error);
       if (!outcome.ok && task.kind !== "call" && task.kind !== "step")
         host.report(outcome.thrown, run.name, methodOf(task));
@@ -300,7 +310,8 @@ export class TaskRunner {
       let kept: Operation<unknown> | undefined;
       if (receipt === null && task.kind === "call") {
         answer = outcome.ok ? returned(outcome.result) : threw(errorFor(task, outcome, host));
-        if (outcome.ok || isFinal(outcome.error)) kept = task.key?.keep(task, answer);
+        if (applied.ok ? outcome.ok || run.skipsEarlierWrites : isFinal(applied.error))
+          kept = task.key?.keep(task, answer);
         else if (run.firstRun !== null) kept = task.key?.keep(task, answer, run.firstRun);
       }
       this.#end(task, activation, answer, { fields, run: outcome.ok ? run : undefined, kept });
@@ -319,6 +330,7 @@ export class TaskRunner {
     const { state } = loaded;
     try {
       if (erases && !run.hasEndedWork && endingsOwed(run, loaded.schedule).length > 0) throw dropsEnding();
+      if (run.skipsEarlierWrites) throw skipsWrites();
       const blank = erases ? ObjectState.create(host.definition, name) : null;
       // An erasure has to remove the rows that triggers have got.
       if (!erases || run.tableDraft?.triggers.hasRun === true) tables?.save(run.tableDraft!, fields);

@@ -218,7 +218,7 @@ export class ChannelSender {
 
   #waitForRetry(): Promise<void> {
     const left = (this.#channel.hold?.until ?? 0) - this.#object.host.time();
-    return left > 0 ? this.#pause(left) : this.#update(() => this.#end());
+    return left > 0 ? this.#pause(Math.min(left, DEPLOY_MS)) : this.#update(() => this.#end());
   }
 
   #end(): void {

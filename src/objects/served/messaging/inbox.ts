@@ -81,10 +81,11 @@ export class ChannelInbox {
   }
 }
 
-const shortened = ({ name, message, code, refused, frames }: ErrorRecord): ErrorRecord => ({
+const shortened = ({ name, message, code, refused, frames, hasWritten }: ErrorRecord): ErrorRecord => ({
   name,
   message: message.slice(0, MAX_ERROR_LENGTH),
   ...(code !== undefined && { code }),
   ...(refused !== undefined && { refused }),
   ...(frames !== undefined && { frames }),
+  ...(hasWritten && { hasWritten }),
 });

@@ -5,6 +5,7 @@ import type { ErrorRecord } from "../../state/errors.ts";
 import { withoutFrames } from "../../state/calls/frames.ts";
 import { type Records, recordsIn } from "../base/records.ts";
 import type { StoredFields } from "../base/fields.ts";
+import { BY_HAND } from "../timers/table.ts";
 
 export interface Address {
   readonly keyspace: string;
@@ -156,7 +157,7 @@ export class SentMessages {
   /** The first message was refused, and no later one has run. All get new numbers, so the channel closes. */
   hold(channel: Channel, error: ErrorRecord, now: number): void {
     const failures = (channel.hold?.failures ?? 0) + 1;
-    const until = now + delayAfter(failures, RETRIES);
+    const until = error.hasWritten ? BY_HAND : now + delayAfter(failures, RETRIES);
     channel.hold = { id: channel.waiting[0]!.id, error: withoutFrames(error), failures, until };
     channel.isClosed = true;
     this.#save(channel);

@@ -89,6 +89,7 @@ const one = { shards: 1 };
 const keyspaces = {
   orders: served(Order, { ...one, endings: { _nothing: "_onEnded" } }),
   accounts: served(Account, { ...one, readOnly: ["total"] }),
+  unserved: served(Account, one),
   tallies: replicated(Tally, one),
   counts: counter(one),
   merged: counter({ ...one, replication: "gossip" }),
@@ -127,7 +128,10 @@ const play = (given: Script, story: (scene: Scene) => Promise<void>) =>
     await story({ db: sim.db, sim, errors, crash });
   });
 
-async function writeAll(db: Db, { now, random }: ServedContext<Db>): Promise<number[]> {
+async function writeAll(
+  db: Db,
+  { now, random }: Pick<ServedContext<Db>, "now" | "random">,
+): Promise<number[]> {
   await Promise.all([db.jobs.enqueue(now), db.lists.push("a", random()), db.books.append("a", 1)]);
   await db.counts.batch((at) => [at.increment("batch")]);
   await db.values.set("seen", Date.now());
@@ -277,7 +281,7 @@ test("writes(db) publishes once, and only if the call commits", () =>
 test("a retry after a passing error runs again, even an hour later, and repeats no write", () =>
   play(
     async (db, context) => {
-      const results = await writeAll(db, context);
+      const results = await writeAll(db, { now: 0, random: context.random });
       if (runs === 2) failures.push(new TypeError("fetch failed"));
       if (runs === 1) throw new TypeError("fetch failed");
       return [...results, await db.accounts.get("b").call.add(1)];
@@ -293,6 +297,86 @@ test("a retry after a passing error runs again, even an hour later, and repeats 
       await expectAllOnce(db);
     },
   ));
+
+test("a retry after a passing error has the present time", () =>
+  play(
+    async (db, { now }) => {
+      await db.counts.increment("a");
+      if (runs === 1) throw new TypeError("fetch failed");
+      return Date.now() - now;
+    },
+    async ({ db, sim }) => {
+      const { call } = db.orders.get("a", { idempotencyKey: "payment" });
+      await expect(call.run()).rejects.toThrow("fetch failed");
+      await sim.fastForward(3_600_000);
+      expect(await call.run()).toBeLessThan(1000);
+    },
+  ));
+
+test("another call with the key continues a run that has died with its caller", () =>
+  play(writeAll, async ({ db, sim, crash }) => {
+    const target = { idempotencyKey: "payment" };
+    const caller = sim.spawn("caller", (own) => own.orders.get("a", target).call.run());
+    const crashed = crash();
+    await sim.until("the first run", () => runs === 1);
+    await sim.sleep(400);
+    caller.kill();
+    await sim.sleep(3000);
+    expect(await db.orders.get("a", target).call.run()).toEqual([1, 2, 1, 1]);
+    await crashed;
+    await expectAllOnce(db);
+  }));
+
+test("a retry that would rely on a write which the failed run has undone is refused for good", () =>
+  play(
+    async (db) => {
+      await db.accounts.get("a").call.add(-10);
+      if (runs > 1) return;
+      await db.accounts.get("a").call.add(10);
+      throw new TypeError("fetch failed");
+    },
+    async ({ db }) => {
+      const { call } = db.orders.get("a", { idempotencyKey: "payment" });
+      await expect(call.run()).rejects.toThrow("fetch failed");
+      await expect(call.run()).rejects.toThrow("may have undone");
+      await expect(call.run()).rejects.toThrow("may have undone");
+      expect(runs).toBe(2);
+    },
+  ));
+
+const debit: Script = (db) => db.accounts.get("a").call.add(1);
+const RETRIED: [string, boolean, Script][] = [
+  ["a call", false, debit],
+  ["an increment", false, (db) => db.counts.increment("a")],
+  ["a call with a key", true, (db) => db.accounts.get("a", { idempotencyKey: "once" }).call.add(1)],
+  ["a repeatable call", true, (db, context) => context.repeatable(() => debit(db, context))],
+  [
+    "a read and a plain set",
+    true,
+    (db) => Promise.all([db.accounts.get("a").call.total(), db.values.set("a", 1)]),
+  ],
+  ["a call that has thrown", true, (db, context) => (failures.push(new Error("no")), debit(db, context))],
+  ["a call that found no server", true, (db) => db.unserved.get("a", { timeout: 300 }).call.add(1)],
+];
+
+test.each(
+  (["timer", "message", "ending"] as const).flatMap((method, at) =>
+    RETRIED.slice(0, at === 0 ? undefined : 3).map((each) => [method, ...each] as const),
+  ),
+)("a %s that fails after %s is retried by itself: %s", (method, _, isRetried, write) =>
+  play(
+    async (db, context) => {
+      await write(db, context);
+      throw new TypeError("fetch failed");
+    },
+    async ({ db, sim, errors }) => {
+      await db.orders.get("a").call[method]();
+      await sim.sleep(5000);
+      const isTold = errors.some(({ message }) => /is not repeated|only `kvorum object retry`/.test(message));
+      expect([runs > 1, isTold]).toEqual([isRetried, !isRetried]);
+    },
+  ),
+);
 
 test("a key keeps a PublicError", () =>
   play(

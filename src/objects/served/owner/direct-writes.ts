@@ -33,6 +33,8 @@ export interface Repetition {
 
 export class DirectWrites implements Rerun, CallKeys {
   hasWritten = false;
+  /** The writes that may have taken effect, and that only the identity of this run keeps from being added again. */
+  count = 0;
   /** Null if another run need not make the same writes, as in background work. */
   readonly #repetition: Repetition | null;
   readonly #beforeWrite: () => void;
@@ -68,6 +70,7 @@ export class DirectWrites implements Rerun, CallKeys {
       ? [options.fence?.token, calls.map(({ args }) => args.map((arg) => murmur128(arg, 0)))]
       : [];
     const idempotencyKey = this.#nextKey(what, JSON.stringify([calls[0]!.name, keys[0], content]));
+    if (!replaces) this.count++;
     try {
       return await send({
         ...options,
@@ -76,20 +79,31 @@ export class DirectWrites implements Rerun, CallKeys {
         idempotencyLifetime: this.#repetition!.lifetime,
       });
     } catch (error) {
+      if (!replaces) this.onFailed(error);
       if (!(error instanceof KvorumError) || error.code !== "idempotency-mismatch") throw error;
       throw new KvorumError(
         error.code,
         `${what} has taken effect with other arguments, in an earlier run of this method.`,
-        "Take times and random numbers from context(), or write through writes(db).",
+        "Write through writes(db), or only what is the same in every run.",
       );
     }
   }
 
   keyOfCall(keyspace: string, object: string, method: string, given: string | undefined): string | undefined {
     this.#onWrite();
+    if (given === undefined) this.count++;
     if (given !== undefined || this.#repetition?.isKeyed === false) return given;
     const place = `${JSON.stringify(object)} in ${keyspace}`;
-    return this.#nextKey(`The call ${method}() of ${place}, which is not listed under readOnly,`, place);
+    return this.#nextKey(
+      `The call ${method}() of ${place}, which this client does not know as readOnly,`,
+      place,
+    );
+  }
+
+  onFailed(error: unknown): void {
+    const mayHaveWritten =
+      error instanceof KvorumError && (!error.definite || error.code === "idempotency-mismatch");
+    if (!mayHaveWritten) this.count--;
   }
 
   refuse(what: string, step: string): never {

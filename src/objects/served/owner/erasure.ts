@@ -7,11 +7,13 @@ import { KvorumError } from "../../../core/errors.ts";
 import { recordOf, refusal } from "../../state/errors.ts";
 import { asCancelled, endingOf } from "../schedule/endings.ts";
 import type { Schedule } from "../schedule/schedule.ts";
-import { MAX_WORK } from "../schedule/work-draft.ts";
 import type { Work } from "../schedule/work-table.ts";
 import { compareTimers, type Timer } from "../timers/table.ts";
 import type { OwnedActivation } from "./owned-object.ts";
 import type { Run } from "./run.ts";
+
+/** Endings may start further work, such as the next item of a list. So many such runs are ended too. */
+const MAX_CHAINED = 1_000;
 
 type Borrowed = Pick<Run, "timerDraft" | "workDraft" | "ended" | "caller" | "onBehalfOf" | "erases">;
 
@@ -34,8 +36,9 @@ export class Erasure {
   readonly #left: Timer[];
   /** What the run had, while the endings use it. */
   #own: Borrowed | null = null;
-  /** The generators and arguments whose ending has run. An ending that starts the same work again must not loop. */
-  readonly #ended = new Set<string>();
+  #chained = 0;
+  /** What the run had sent and written before the last ending. */
+  #output = 0;
 
   constructor(run: Run, activation: OwnedActivation) {
     const cancelled = run.workDraft?.cancelled;
@@ -78,11 +81,14 @@ export class Erasure {
 
   #takeNext(): Timer | undefined {
     const run = this.#run;
-    const isNew = ({ method, args }: Work): boolean => !this.#ended.has(method + args);
-    const started = run.work.started.splice(0).filter(isNew);
+    const started = cancelledEndings(run, this.#activation.loaded.schedule!, run.work.started.splice(0));
+    const before = this.#output;
+    this.#output = (run.messageDraft?.unsent.length ?? 0) + run.operations.length + run.directWriteCount;
     run.erases = false;
-    if (this.#ended.size < 3 * MAX_WORK)
-      this.#left.push(...cancelledEndings(run, this.#activation.loaded.schedule!, started));
+    if ((this.#chained += started.length) <= MAX_CHAINED) this.#left.push(...started);
+    // An ending that only starts its work again leaves nothing behind, and must not keep its object for ever.
+    else if (started.length > 0 && this.#output > before)
+      throw this.#refusal(started[0]!, `has started further work ${MAX_CHAINED} times.`);
     return this.#left.shift();
   }
 
@@ -91,7 +97,6 @@ export class Erasure {
     const { cancelled } = run.work;
     const { method, args, ending } = cancelled.has(timer.ending!.ended.id) ? asCancelled(timer) : timer;
     cancelled.add(ending!.ended.id);
-    this.#ended.add(ending!.ended.method + args);
     run.ended = ending!.ended;
     run.caller = undefined;
     run.setCaller(ending!);

@@ -92,6 +92,8 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   readonly name: string;
   readonly host: RunHost;
   readonly cause: string;
+  /** The same for all its runs, which therefore share their stored time and their random numbers. */
+  lineage: string;
   /** `now`, for uses that commit with the call, and so need not repeat. */
   startedAt: number;
   caller: Identity | undefined = undefined;
@@ -125,7 +127,6 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   #cancellation: AbortController | null = null;
   #origin: string | null = null;
   #random: (() => number) | null = null;
-  #seed: string;
   /** Undefined unless a call is run. */
   #key: IdempotencyKey | null | undefined = undefined;
   #directWrites: DirectWrites | null = null;
@@ -141,7 +142,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     const kept = schedule?.timeOf(id);
     this.startedAt = kept ?? now;
     this.#time = kept === undefined ? "unread" : "kept";
-    this.cause = this.#seed = id;
+    this.cause = this.lineage = id;
     this.#stamp = stamp;
     this.#schedule = schedule;
   }
@@ -191,35 +192,57 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     this.onBehalfOf = this.caller?.id ?? onBehalfOf;
   }
 
-  /** A retry gets the time and the random numbers of the first run, so that it makes the same writes. */
+  /** With a key, the run may also continue that of another call. */
   setKey(key: IdempotencyKey | null): void {
     this.#key = key;
-    if (!key?.firstRun) return;
-    const { seed, now } = key.firstRun;
-    this.#seed = seed;
-    if (now !== undefined) [this.startedAt, this.#time] = [now, "kept"];
+    if (key === null) return;
+    this.lineage = `key ${idOf(binaryString(key.key))}`;
+    const kept = this.#schedule?.timeOf(this.lineage);
+    if (kept !== undefined) [this.startedAt, this.#time] = [kept, "kept"];
   }
 
-  /** What a retry with the same idempotency key has to know. Null if nothing was written. */
+  /** What a retry with the same idempotency key has to know. Null if no run can have written. */
   get firstRun(): FirstRun | null {
-    if (this.#directWrites?.hasWritten !== true) return null;
-    return this.#time === "unread" ? { seed: this.#seed } : { seed: this.#seed, now: this.startedAt };
+    const earlier = this.#key?.firstRun;
+    if (!earlier && this.#time !== "kept") return null;
+    return {
+      at: earlier?.at ?? this.startedAt,
+      writes: Math.max(earlier?.writes ?? 0, this.directWriteCount),
+    };
+  }
+
+  /** Whether it has relied on writes of a failed run, and left out others, which may have undone them. */
+  get skipsEarlierWrites(): boolean {
+    return this.directWriteCount > 0 && this.directWriteCount < (this.#key?.firstRun?.writes ?? 0);
+  }
+
+  get directWriteCount(): number {
+    return this.#directWrites?.count ?? 0;
   }
 
   get rerun(): DirectWrites | undefined {
     if (this.repeats === "none" || repeatables?.getStore() === this) return undefined;
     return (this.#directWrites ??= new DirectWrites(this.#repetition(), () => {
+      if (!this.#isPlainCall && this.#time === "unread") this.#time = "read";
       this.#keepTime();
       this.#awaitsCommits ||= this.#time === "kept";
     }));
   }
 
+  get #isPlainCall(): boolean {
+    return this.#key === null || this.isReadOnly;
+  }
+
+  /** A backup lacks the stored time of a later run. So work that a restore brings back gets new keys, and writes again. */
   #repetition(): Repetition | null {
     if (this.repeats === "any") return null;
-    if (this.#key)
-      return { id: binaryString(this.#key.key), lifetime: KEPT_REPLY_LIFETIME_MS, isKeyed: true };
-    const isCall = this.#key === null || this.isReadOnly;
-    return { id: this.origin, lifetime: isCall ? CALL_REPEATS_MS : KEPT_REPLY_LIFETIME_MS, isKeyed: false };
+    if (this.#isPlainCall) return { id: this.origin, lifetime: CALL_REPEATS_MS, isKeyed: false };
+    const [key, since] = [this.#key, this.#key?.firstRun?.at ?? this.startedAt];
+    return {
+      id: `${key ? this.lineage : this.origin} ${since}`,
+      lifetime: KEPT_REPLY_LIFETIME_MS,
+      isKeyed: Boolean(key),
+    };
   }
 
   /** Lets a generator go on, after all that it has done so far was handed over. */
@@ -301,7 +324,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   // The functions are getters, so that methods can destructure them, and pay only for those that they use.
 
   get random(): () => number {
-    return (this.#random ??= callContext(this.name, this.startedAt, this.#seed).random);
+    return (this.#random ??= callContext(this.name, this.startedAt, this.lineage).random);
   }
 
   get send(): ServedContext["send"] {

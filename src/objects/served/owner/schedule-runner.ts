@@ -15,12 +15,12 @@ import { Run, type RunHost } from "./run.ts";
 import { type CallTask, event, type ObjectHost, type Task } from "./tasks.ts";
 import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
+import { ALARM, BY_HAND, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
 import { cancelWork, pendingEnding, scheduleMissedEndings, startWork } from "../schedule/endings.ts";
 import { orderOldWork } from "../schedule/old-data/replacing-work.ts";
 import type { Schedule } from "../schedule/schedule.ts";
-import { WaitingWork, type Why, whyOf } from "./waiting-work.ts";
+import { NOT_REPEATED, WaitingWork, type Why, whyOf, whyOfHalted } from "./waiting-work.ts";
 
 const RETRIES: Backoff = { base: 1000, cap: 3_600_000 };
 /** The clock is set again after this long, in case the driver's has drifted from the cluster's. */
@@ -169,6 +169,7 @@ export class ScheduleRunner implements SendingObject {
   /** `error`: null if the run has returned. Returns the answer to a message, and null for other tasks. */
   onEnded(task: Task, run: Run, error: ErrorRecord | null): Answer | null {
     this.#schedule?.forgetTime(run.cause);
+    this.#schedule?.forgetTime(run.lineage);
     if (error === null) {
       this.#saveTimers(run);
       this.#saveMessages(run);
@@ -181,7 +182,7 @@ export class ScheduleRunner implements SendingObject {
 
   /** Stores the time of a run that has not ended, for a second run. Returns a task for the commit. */
   keepTime(run: Run): Task {
-    this.#loaded.needSchedule().keepTime(run.cause, run.startedAt);
+    this.#loaded.needSchedule().keepTime(run.lineage, run.startedAt);
     return this.updateTask(() => undefined);
   }
 
@@ -360,11 +361,13 @@ export class ScheduleRunner implements SendingObject {
   }
 
   onHeld(channel: Channel, error: ErrorRecord): void {
-    const isKnown = channel.hold?.error.message === error.message;
+    const isKnown = channel.hold?.error.message === error.message && !error.hasWritten;
+    const fate = error.hasWritten
+      ? "is not repeated, since it has written directly. Later"
+      : "is repeated while later";
     this.#schedule!.sent.hold(channel, error, this.host.time());
     this.waiting.noteHeld(channel);
-    if (!isKnown)
-      this.#reportRefusal(channel.waiting[0]!, error, "was refused, and is repeated while later ones wait");
+    if (!isKnown) this.#reportRefusal(channel.waiting[0]!, error, `was refused, and ${fate} ones wait`);
   }
 
   #reportRefusal(message: Message, error: ErrorRecord, fate: string): void {
@@ -374,6 +377,7 @@ export class ScheduleRunner implements SendingObject {
     this.host.report(
       Object.assign(new KvorumError("aborted", problem, hint), { cause: errorOf(error) }),
       this.name,
+      message.method,
     );
   }
 
@@ -417,9 +421,11 @@ export class ScheduleRunner implements SendingObject {
     const stored = this.#schedule!.timers.get(rung.name);
     const timer = stored?.id === rung.id ? stored : rung;
     const failures = timer.failures + 1;
-    const at = Math.min(this.host.time() + delayAfter(failures, RETRIES), run.timers.repeatsAt);
+    const retryAt = error.hasWritten ? BY_HAND : this.host.time() + delayAfter(failures, RETRIES);
+    const at = Math.min(retryAt, run.timers.repeatsAt);
+    if (at === BY_HAND) this.host.report(new KvorumError("aborted", NOT_REPEATED), this.name, timer.method);
     this.#schedule!.timers.set({ ...timer, id: this.#newId(), at, failures });
-    this.waiting.noteTimer(timer, whyOf(error, "failing"));
+    this.waiting.noteTimer(timer, at === BY_HAND ? whyOfHalted(error) : whyOf(error, "failing"));
   }
 
   /** Sets the clock for the next timer, or for an earlier wake, which then has to move on. */

@@ -35,6 +35,8 @@ export interface QueueOwner {
     clear(task: Task, hasRun?: boolean): void;
     endPause(work: { readonly method: string; readonly args: string }): void;
   };
+  readonly activation: { confirm(): Promise<boolean> } | null;
+  guard(step: () => unknown): void;
   resume(): void;
 }
 
@@ -167,7 +169,9 @@ export class TaskQueue {
     const { loaded } = this.#object;
     const answer = loaded === null ? undefined : this.#answerOf(task, loaded);
     if (answer !== undefined) {
-      this.settle(task, answer);
+      if (answer?.position !== undefined && task.kind === "call" && task.request.origin !== "")
+        this.#replay(task, answer);
+      else this.settle(task, answer);
       return false;
     }
     (this.#open ??= new Map()).set(task.id, task);
@@ -181,6 +185,17 @@ export class TaskQueue {
         (loaded.kept ??= new KeptReplies(this.#object)).lookUp(task);
     }
     return true;
+  }
+
+  /** A restore brings back a method that makes the same call, and has taken back its reply unless this state is current. */
+  #replay(task: CallTask, answer: Answer): void {
+    const { activation, host, crashes } = this.#object;
+    this.#object.guard(async () => {
+      const isCurrent = await activation!.confirm();
+      // Not `settle`, since another copy may be open by then.
+      crashes.onSettled(task, answer);
+      host.settle(task, isCurrent ? answer : LOST);
+    });
   }
 
   /** Judges the waiting tasks anew, after an attempt to load. */

@@ -20,6 +20,16 @@ export const whyOf = ({ code, message }: ErrorRecord, otherwise: Cause): Why => 
   reason: message,
 });
 
+export const NOT_REPEATED: string =
+  "It has failed after a direct write or call, which a retry would make again, so only `kvorum object retry` repeats it. " +
+  "To have it retried by itself, give those an idempotencyKey, use send or writes(db), or wrap them in repeatable().";
+
+/** For a failure after direct writes (../SPEC.md, EF6). */
+export const whyOfHalted = ({ message }: ErrorRecord): Why => ({
+  cause: "refused",
+  reason: `${message} (${NOT_REPEATED})`,
+});
+
 const messageText = ({ method, keyspace, object }: Message): string =>
   `The message ${method}() to ${keyspace}:${object}`;
 
@@ -95,7 +105,8 @@ export class WaitingWork {
   }
 
   noteHeld(channel: Channel): void {
-    this.noteChannel(channel, whyOf(channel.hold!.error, "failing"));
+    const { error } = channel.hold!;
+    this.noteChannel(channel, error.hasWritten ? whyOfHalted(error) : whyOf(error, "failing"));
   }
 
   noteTrigger({ table, method }: Pick<Backlog, "table" | "method">, why: Why): void {

@@ -46,10 +46,10 @@ function markedAsStored(answer: Answer): Answer {
 
 /** Of a call that has failed after writing directly. */
 export interface FirstRun {
-  /** Of its random numbers. */
-  readonly seed: string;
-  /** Absent unless it has read the time. */
-  readonly now?: number;
+  /** When it began, which is a part of the keys of its writes. */
+  readonly at: number;
+  /** The most writes that a run has made (`DirectWrites.count`). */
+  readonly writes: number;
 }
 
 /** One key, which the open calls that have it share. */

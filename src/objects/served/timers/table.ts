@@ -10,6 +10,8 @@ export const ALARM = "onAlarm";
 export const NO_ARGUMENTS = "[]";
 /** The time of an ending whose work has not ended. It still fits into its part of the index of due objects. */
 export const NEVER: number = 2 ** 47;
+/** The time of a retry that only an operator starts. */
+export const BY_HAND: number = NEVER - 1;
 const FEW = 4;
 
 /** What a method of the option `endings` learns of its background work. */
