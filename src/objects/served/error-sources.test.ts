@@ -54,6 +54,7 @@ test.each([
   expect(error).toMatchObject({ keyspace: "orders", object: "4711", method });
   expect(error.message).toBe(`${method}() of "4711" in orders: ${(error.cause as Error).message}`);
   expect(error.cause === failure).toBe(call !== "erased");
+  expect(error.stack).not.toContain("ServerHost.report");
 });
 
 test("the default log line names them", async () => {

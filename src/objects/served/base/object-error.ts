@@ -1,4 +1,5 @@
 import { readable } from "../../../client/user-code.ts";
+import { withFrames } from "../../state/calls/frames.ts";
 import { recordOf } from "../../state/errors.ts";
 
 /** What the `onError` of a server gets for an error of one object. Its `cause` is what was thrown. */
@@ -14,12 +15,16 @@ export class ObjectError extends Error {
   /** `what` has failed, if that was not the method itself. */
   constructor(thrown: unknown, keyspace: string, object: string, method: string | undefined, what?: string) {
     const cause = readable(thrown);
-    const { message, code } = recordOf(cause);
+    const record = recordOf(cause);
+    const { message, code } = record;
     const place = `${method ? `${method}() of ` : ""}${JSON.stringify(object)} in ${keyspace}`;
     super(`${place}: ${what === undefined ? "" : `${what} failed: `}${message}`, { cause });
     this.keyspace = keyspace;
     this.object = object;
     this.method = method || undefined;
     this.code = code;
+    // Logs and error trackers often show only this stack, which would be the same for every error.
+    const { frames } = withFrames(record, cause);
+    if (frames !== undefined) this.stack = `${this.name}: ${this.message}\n${frames.trimEnd()}`;
   }
 }

@@ -1,11 +1,14 @@
 /** What a served object writes takes effect once, or is refused (../SPEC.md, "Effects"). */
 import { expect, test } from "vitest";
+import { servedKey } from "../../../api/objects/served.ts";
 import {
+  bytes,
   channel,
   counter,
   type Database,
   ledger,
   list,
+  map,
   PublicError,
   queue,
   register,
@@ -66,8 +69,8 @@ class Order {
   call(): Promise<unknown> {
     return this.run();
   }
-  timer(): void {
-    servedContext().timers.set("run", { after: 0 });
+  timer(after = 0): void {
+    servedContext().timers.set("run", { after });
   }
   message(): void {
     const { db, send } = servedContext();
@@ -341,6 +344,28 @@ test("a retry that would rely on a write which the failed run has undone is refu
       await expect(call.run()).rejects.toThrow("may have undone");
       await expect(call.run()).rejects.toThrow("may have undone");
       expect(runs).toBe(2);
+    },
+  ));
+
+test("a timer that a restore brings back makes its writes again", () =>
+  play(
+    (db) => Promise.all([db.counts.increment("a"), db.accounts.get("a").call.add(1)]),
+    async ({ db, sim }) => {
+      await Promise.all([db.orders.get("a").call.timer(1000), db.accounts.get("a").call.add(10)]);
+      const raw = await sim.connect({
+        keyspaces: { orders: map({ codec: bytes() }), accounts: map({ codec: bytes() }) },
+      });
+      const [key, hashes] = [servedKey("a"), [raw.orders, raw.accounts]];
+      const backups = await Promise.all(hashes.map((hash) => hash.getAll(key)));
+      await sim.sleep(3000);
+      for (const [at, hash] of hashes.entries()) {
+        await hash.clear(key);
+        await hash.setMany(key, Object.fromEntries(backups[at]!));
+      }
+      await db.counts.increment("a", -1);
+      await db.orders.get("a").call.timer(600_000);
+      await sim.sleep(3000);
+      expect([runs, await db.counts.get("a"), await db.accounts.get("a").call.total()]).toEqual([2, 1, 11]);
     },
   ));
 
