@@ -8,19 +8,10 @@ export const builtin = (name: string): unknown =>
 export interface AsyncStorage<Store> {
   run<R>(store: Store | undefined, body: () => R): R;
   getStore(): Store | undefined;
-}
-
-export interface AsyncHook {
-  enable(): void;
   disable(): void;
 }
 
 interface AsyncHooks {
-  createHook(callbacks: {
-    init(id: number, type: string, trigger: number, resource: object): void;
-    before(): void;
-    after(): void;
-  }): AsyncHook;
   readonly AsyncLocalStorage: new <Store>() => AsyncStorage<Store>;
   readonly AsyncResource: new (type: string) => { runInAsyncScope<R>(body: () => R): R };
   executionAsyncResource(): object;

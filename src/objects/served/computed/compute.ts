@@ -5,7 +5,7 @@ import { andThen, type ComputedCall, type Encoded, encodeComputed } from "../../
 import { encodeValue } from "../../classes/encoding.ts";
 import { currentScope, type Scope, withinAsync } from "../../state/calls/scope.ts";
 import { reportNotKept } from "../../state/calls/warnings.ts";
-import { unwatched, watchingSources } from "../../state/determinism/watch.ts";
+import { PRESENT_DATE, unwatched, watchingSources } from "../../state/determinism/watch.ts";
 import type { Graph } from "../../state/graph.ts";
 import { Slots } from "../../state/parts/slots.ts";
 import { PinnedProxies } from "../../state/proxies/pinned-proxies.ts";
@@ -19,7 +19,7 @@ import { ComputedResults, type ReadSet, type Result } from "./results.ts";
 const MAX_SHARED_WAIT_MS = 1_000;
 
 /** Days begin at a full minute in every time zone (SPEC.md, CM8). */
-const thisMinute = (): number => Math.floor(Date.now() / 60_000);
+const minuteOf = (ms: number): number => Math.floor(ms / 60_000);
 
 /** The run that calls a computed method. */
 interface CallingRun {
@@ -87,6 +87,7 @@ class Lookup {
   readonly #key: string;
   readonly #version: number;
   readonly #revision: number;
+  #startMs = 0;
   #isKeepable = true;
   /** The result of an earlier minute, from the same fields and rows. */
   #expired: Result | null = null;
@@ -110,7 +111,7 @@ class Lookup {
     if (!draft?.pinned) return this.#compute();
     // The views of many visitors ask at the same moment.
     const { running } = this.#results;
-    const id = `${this.#version} ${this.#revision} ${this.#key}`;
+    const id = this.#id;
     if (running.has(id)) return this.#after(running.get(id)!, draft);
     const result = this.#compute();
     const forget = (): boolean => running.delete(id);
@@ -118,10 +119,15 @@ class Lookup {
     return result;
   }
 
+  /** The same for all runs that should give the same result. */
+  get #id(): string {
+    return `${this.#version} ${this.#revision} ${this.#key}`;
+  }
+
   #find(): Encoded | null {
     this.#results.checkRows(this.#run.tableDraft?.tables.revisions.latest);
     const kept = this.#results.find(this.#key, this.#version, this.#revision);
-    this.#expired = kept?.minute === thisMinute() ? null : kept;
+    this.#expired = kept?.minute === minuteOf(Date.now()) ? null : kept;
     if (kept === null || this.#expired !== null) return null;
     this.#addToCaller(kept);
     return kept.isAsync ? Promise.resolve(kept.text) : kept.text;
@@ -144,14 +150,16 @@ class Lookup {
 
   readonly #onUntracked = (what: string): void => {
     this.#isKeepable = false;
-    reportNotKept(this.#graph.layout, this.#call.name, what);
+    if (what !== PRESENT_DATE || this.#results.meetsPresentAgain(this.#id, this.#startMs))
+      reportNotKept(this.#graph.layout, this.#call.name, what);
     this.#scope.onUntracked?.(what);
   };
 
   #compute(): Encoded {
     const [graph, { name, body, args }, { tableDraft, host }] = [this.#graph, this.#call, this.#run];
     const reads: ReadSet = { slots: new Slots(), rows: tableDraft && new TableReads(tableDraft.revision) };
-    const [pin, minute] = [this.#proxies?.pin ?? graph.pin(), thisMinute()];
+    this.#startMs = Date.now();
+    const [pin, minute] = [this.#proxies?.pin ?? graph.pin(), minuteOf(this.#startMs)];
     const unsteady = this.#results.unsteadyMethods;
     const onTransient = (name: unknown): void => {
       this.#proxies?.onTransient?.(name);
@@ -162,8 +170,7 @@ class Lookup {
     // It inherits, so that it ends with the caller's scope.
     const own = { isReadOnly: true, computation, onUntracked: this.#onUntracked };
     const scope: ComputedScope = Object.assign(Object.create(this.#scope) as Scope, own);
-    const keep = (value: unknown, isAsync: boolean): string => {
-      const text = encodeComputed(value, graph.classes, proxies.proxyOf(graph.root.proxy) as object);
+    const keep = (text: string, isAsync: boolean): string => {
       proxies.checkUnchanged();
       const hasRead = reads.rows?.hasFailed !== true && !scope.ended && pin.users > 0;
       if (hasRead && this.#isKeepable && text !== (this.#expired?.text ?? text)) unsteady.add(name);
@@ -176,8 +183,11 @@ class Lookup {
     };
     const start = (): Encoded => {
       const instance = proxies.proxyOf(graph.root.proxy) as object;
-      const returned = watchingSources(this.#onUntracked, () => body.apply(instance, args));
-      return andThen(returned, (value) => keep(value, !Object.is(value, returned)));
+      // A date that is only returned is first read when it is encoded.
+      const encoded = watchingSources(this.#onUntracked, () =>
+        andThen(body.apply(instance, args), (value) => encodeComputed(value, graph.classes, instance)),
+      );
+      return andThen(encoded, (text: string) => keep(text, typeof encoded !== "string"));
     };
     // Also after an error, which the caller may catch.
     const end = (): void => {

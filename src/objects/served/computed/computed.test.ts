@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { context, map, replicated, served, servedContext, table } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
+import { PRESENT_DATE, watchingSources } from "../../state/determinism/watch.ts";
 import { ObjectMemory } from "../capacity/memory.ts";
 import { TableDraft } from "../tables/draft.ts";
 import { HeldRows } from "../tables/held-rows.ts";
@@ -185,8 +186,12 @@ const SOURCES: [string, () => unknown][] = [
   ["context()", () => servedContext().now],
   ["a clock", () => Date.now()],
   ["a clock", () => new Date()],
-  ["a clock", () => Date()],
-  ["a clock", () => Reflect.construct(new Date(0).constructor, [])],
+  ["a clock", () => new Date().toISOString().slice(0, 10)],
+  ["a clock", () => new Date().setHours(0, 0, 0, 0)],
+  ["a clock", () => new Date(0) < new Date()],
+  ["a clock", () => JSON.stringify(structuredClone(new Date(new Date())))],
+  ["a clock", () => new DateTimeFormat().format(new Date())],
+  ["a clock", () => new (class extends Date {})().getDay()],
   ["a clock", () => performance.now()],
   ["a clock", () => process.hrtime()],
   ["a clock", () => process.hrtime.bigint()],
@@ -206,11 +211,11 @@ test.each<[string, Script]>([
     [what, afterRows(read)],
   ]),
 ])("a method that uses %s runs at each call, as do those around it: %#", (what, script) =>
-  play(async ({ call, errors }) => {
+  play(async ({ sim, call, errors }) => {
     let count = 0;
     const inner = idOf((org) => (count++, script(org)));
     const outer = idOf((org) => org.derive(inner));
-    for (let turn = 0; turn < 3; turn++) await call.derive(outer);
+    for (let turn = 0; turn < 3; turn++) await sim.sleep(2).then(() => call.derive(outer));
     expect([count, errors]).toEqual([3, [expect.stringContaining(what)]]);
   })(),
 );
@@ -218,7 +223,7 @@ test.each<[string, Script]>([
 test(
   "dates that are given, a mention of a clock and the clocks of other code keep no result from being reused",
   play(async ({ sim, call, errors }) => {
-    const [realDate, realNow] = [Date, Date.now];
+    const [realNow, realGetTime] = [Date.now, Date.prototype.getTime];
     // Outside a simulation, Kvorum's requests for rows read the process's clocks.
     const request = vi
       .spyOn(TableDraft.prototype, "countRead")
@@ -227,15 +232,48 @@ test(
     const slow = idOf(async (org) => {
       await sleep(50);
       await tokens(org);
-      const date = new Date(0);
-      return [date.constructor === Date, new DateTimeFormat("en", { timeZone: "UTC" }).format(date)];
+      return new DateTimeFormat("en", { timeZone: "UTC" }).format(new Date(0));
     });
-    const seen = new Set<boolean>();
-    const other = setInterval(() => seen.add(Date.now() > 0 && Date === realDate && Date.now === realNow), 1);
-    for (let turn = 0; turn < 3; turn++) expect(await call.derive(slow)).toEqual([true, "1/1/1970"]);
+    const other = setInterval(() => Date.now() + new Date().getTime(), 1);
+    for (let turn = 0; turn < 3; turn++) expect(await call.derive(slow)).toBe("1/1/1970");
     await sim.sleep(5);
     clearInterval(other);
-    expect([runs, errors, [...seen]]).toEqual([1, [], [true]]);
+    expect([runs, errors, Date.now, Date.prototype.getTime]).toEqual([1, [], realNow, realGetTime]);
+  }),
+);
+
+// Outside a simulation, which replaces `Date` itself.
+test("the watch keeps the identity of Date, and notices one that was taken beforehand", async () => {
+  class Day extends Date {}
+  const [Taken, uses]: [DateConstructor, string[]] = [Date, []];
+  const cloners = new Map<unknown, (date: Date) => Date>([[Date, (date) => new Date(date)]]);
+  const watched = (body: () => unknown): unknown =>
+    watchingSources(
+      (what) => uses.push(what),
+      async () => [body(), await sleep(1).then(body)],
+    );
+  const [date, day] = [new Date(5), new Day(5)];
+  const check = (): unknown => [
+    [cloners.get(date.constructor)?.(date), structuredClone(date), new Day(+day)],
+    [Taken === Date, new Date(5).constructor === Date, day.constructor === Day, day instanceof Date],
+  ];
+  const expected = [
+    [date, date, day],
+    [true, true, true, true],
+  ];
+  expect([await watched(check), uses]).toEqual([[expected, expected], []]);
+  await watched(() => new Taken().getDay());
+  expect(uses).toEqual([PRESENT_DATE, PRESENT_DATE]);
+});
+
+test(
+  "a date from the data that happens to be the present costs one run, and is not reported",
+  play(async ({ sim, call, write, read, errors }) => {
+    const due = idOf((org) => new Date(org.rate).toISOString());
+    await write((org) => (org.rate = Date.now() + 500));
+    await read(async (org) => (await sleep(org.rate - Date.now()), org.derive(due)));
+    for (let turn = 0; turn < 3; turn++) await sim.sleep(2).then(() => call.derive(due));
+    expect([runs, errors]).toEqual([2, []]);
   }),
 );
 

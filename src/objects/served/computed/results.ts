@@ -12,6 +12,7 @@ const MAX_WEIGHT = 8 * 2 ** 20;
 /** In stored bytes, like the weight of an object. */
 const RESULT_WEIGHT = 256;
 const READ_WEIGHT = 16;
+const MAX_DOUBTS = 16;
 
 export interface ReadSet {
   readonly slots: Slots;
@@ -43,6 +44,8 @@ export class ComputedResults {
   readonly #graph: Graph;
   /** By method and arguments, least recently used first. */
   readonly #kept = new Map<string, Kept>();
+  /** When the first run with each id began that met a date of the present. */
+  readonly #metPresent = new Map<string, number>();
   #checkedRevision: number | undefined;
 
   static of(graph: Graph | undefined): ComputedResults | null {
@@ -59,6 +62,13 @@ export class ComputedResults {
     const { layout } = this.#graph;
     if (!unsteadyByClass.has(layout)) unsteadyByClass.set(layout, new Set());
     return unsteadyByClass.get(layout)!;
+  }
+
+  /** Whether a run on the same state has met an earlier present. Then it is a clock, and not a date that was just stored. */
+  meetsPresentAgain(id: string, startMs: number): boolean {
+    if (this.#metPresent.size >= MAX_DOUBTS) this.#metPresent.clear();
+    if (!this.#metPresent.has(id)) this.#metPresent.set(id, startMs);
+    return this.#metPresent.get(id) !== startMs;
   }
 
   /** The result for a caller that sees this version of the fields, and this revision of the tables. After `checkRows`. */

@@ -1,13 +1,14 @@
 /**
- * Notices that code reads a clock, a random source or the network, in any function and after any `await`. Their globals
- * are replaced only while that code is on the stack, so the rest of the process never sees a replacement. A function
- * that was taken from its global beforehand, as by `const { now } = Date`, cannot be noticed.
+ * Notices that code reads a clock, a random source or the network, in any function and after any `await`. While such code
+ * is under way, their functions are wrapped, and do just what they did. No class is replaced, since libraries recognize
+ * values by their constructors. A function that was taken beforehand, as by `const { now } = Date`, cannot be noticed.
  */
-import { type AsyncHook, asyncHooks, builtin, promiseHooks } from "../../../client/process/modules.ts";
+import { asyncHooks, type AsyncStorage, builtin, promiseHooks } from "../../../client/process/modules.ts";
 import { isThenable } from "../../../client/user-code.ts";
 
 interface Watch {
   readonly onUse: (what: string) => void;
+  readonly startMs: number;
   isOpen: boolean;
 }
 
@@ -17,45 +18,46 @@ type Callable = (...args: unknown[]) => unknown;
 const [CLOCK, RANDOM] = ["a clock", "random numbers"];
 const TEMPORAL_CLOCKS = ["instant", "plainDateISO", "plainDateTimeISO", "plainTimeISO", "zonedDateTimeISO"];
 
-/** That of the running code. The globals are replaced exactly while there is one. */
-let current: Watch | undefined;
-const restorers: (() => void)[] = [];
+/** The use of a date from within the run. That is how `new Date()` shows, but a stored date may be as recent. */
+export const PRESENT_DATE = "a clock, by new Date()";
+const { getTime } = Date.prototype;
+/** `toJSON`, comparisons and formatters call `valueOf`. */
+const DATE_METHODS = Object.getOwnPropertyNames(Date.prototype).filter(
+  (name) => name !== "constructor" && name !== "toJSON",
+);
 
-function enter(watch: Watch | undefined): void {
-  const next = watch?.isOpen === true ? watch : undefined;
-  if (next === undefined) while (restorers.length > 0) restorers.pop()!();
-  else if (current === undefined) replaceSources();
-  current = next;
-}
+let watches: AsyncStorage<Watch | undefined> | undefined;
+let openWatches = 0;
 
-function under<R>(watch: Watch | undefined, body: () => R): R {
-  const outer = current;
-  enter(watch);
-  try {
-    return body();
-  } finally {
-    enter(outer);
-  }
+function currentWatch(): Watch | undefined {
+  const watch = watches?.getStore();
+  return watch?.isOpen === true ? watch : undefined;
 }
 
 /** For Kvorum's own work on behalf of watched code, and all that it awaits or starts. */
-export const unwatched = <R>(body: () => R): R => (current === undefined ? body() : under(undefined, body));
+export const unwatched = <R>(body: () => R): R =>
+  openWatches === 0 || currentWatch() === undefined ? body() : watches!.run(undefined, body);
 
 function tell(what: string): void {
-  const watch = current;
-  unwatched(() => watch?.onUse(what));
+  const watch = currentWatch();
+  if (watch !== undefined) unwatched(() => watch.onUse(what));
 }
+
+const presentMs = (): number => getTime.call(new Date());
 
 const always = (what: string): ProxyHandler<Callable> => ({
   apply: (real, self, args) => (tell(what), Reflect.apply(real, self, args)),
 });
 const [READS_CLOCK, DRAWS, FETCHES] = [always(CLOCK), always(RANDOM), always("fetch")];
 
-const DATE: ProxyHandler<Callable> = {
-  ...READS_CLOCK,
-  construct(real, args, target) {
-    if (args.length === 0) tell(CLOCK);
-    return Reflect.construct(real, args, target === traps.get(real) ? real : target) as object;
+const READS_DATE: ProxyHandler<Callable> = {
+  apply(real, self: Date, args) {
+    const watch = currentWatch();
+    if (watch !== undefined) {
+      const time = getTime.call(self);
+      if (time >= watch.startMs && time <= unwatched(presentMs)) tell(PRESENT_DATE);
+    }
+    return Reflect.apply(real, self, args);
   },
 };
 
@@ -67,16 +69,21 @@ const FORMATS: ProxyHandler<Callable> = {
   },
 };
 
+const GIVES_FORMAT: ProxyHandler<Callable> = {
+  apply: (real, self) => trapOf(real.call(self) as Callable, FORMATS),
+};
+
+/** A trap is its own trap. */
 const traps = new WeakMap<object, Callable>();
+/** Each leaves in place what other code has put there since. */
+const restorers: (() => unknown)[] = [];
 
 function trapOf(real: Callable, handler: ProxyHandler<Callable>): Callable {
-  if (!traps.has(real)) traps.set(real, new Proxy(real, handler));
+  if (!traps.has(real)) {
+    const trap = new Proxy(real, handler);
+    traps.set(real, trap).set(trap, trap);
+  }
   return traps.get(real)!;
-}
-
-function assign(holder: Holder, name: string, value: unknown): void {
-  const before = holder[name];
-  if (Reflect.set(holder, name, value)) restorers.push(() => (holder[name] = before));
 }
 
 function replace(object: unknown, names: readonly string[], handler: ProxyHandler<Callable>): void {
@@ -84,7 +91,11 @@ function replace(object: unknown, names: readonly string[], handler: ProxyHandle
     // An assignment to an object that inherits the function would leave a property behind.
     let holder = (object ?? null) as Holder | null;
     while (holder !== null && !Object.hasOwn(holder, name)) holder = Object.getPrototypeOf(holder) as Holder;
-    if (typeof holder?.[name] === "function") assign(holder, name, trapOf(holder[name] as Callable, handler));
+    const real = holder?.[name];
+    if (typeof real !== "function") continue;
+    const trap = trapOf(real as Callable, handler);
+    if (trap !== real && Reflect.set(holder!, name, trap))
+      restorers.push(() => holder![name] === trap && (holder![name] = real));
   }
 }
 
@@ -95,9 +106,7 @@ function replaceSources(): void {
     Holder | undefined
   >;
   replace(Date, ["now"], READS_CLOCK);
-  replace(globalThis, ["Date"], DATE);
-  // Libraries recognize a date by `value.constructor === Date`.
-  assign(Date.prototype as unknown as Holder, "constructor", Date);
+  replace(Date.prototype, DATE_METHODS, READS_DATE);
   replace(performance, ["now"], READS_CLOCK);
   replace(process?.["hrtime"], ["bigint"], READS_CLOCK);
   replace(process, ["hrtime", "uptime"], READS_CLOCK);
@@ -109,57 +118,32 @@ function replaceSources(): void {
   const { prototype } = Intl.DateTimeFormat;
   replace(prototype, ["formatToParts"], FORMATS);
   const format = Object.getOwnPropertyDescriptor(prototype, "format")!;
-  function get(this: object): Callable {
-    return trapOf(format.get!.call(this) as Callable, FORMATS);
-  }
-  if (Reflect.defineProperty(prototype, "format", { get }))
+  const get = trapOf(format.get!, GIVES_FORMAT);
+  if (get !== format.get && Reflect.defineProperty(prototype, "format", { get }))
     restorers.push(() => Reflect.defineProperty(prototype, "format", format));
 }
 
-let hook: AsyncHook | undefined;
-let openWatches = 0;
-/** The watches of the callbacks around the running one. */
-const interrupted: (Watch | undefined)[] = [];
-
-/** Passes a watch on to the promises, timers and callbacks that its code creates. Bun has no such hooks. */
-function hookOfWatches(): AsyncHook | undefined {
-  if (promiseHooks() === null) return undefined;
-  const hooks = asyncHooks()!;
-  const watches = new WeakMap<object, Watch>();
-  return hooks.createHook({
-    init(_id, _type, _trigger, resource) {
-      if (current !== undefined) watches.set(resource, current);
-    },
-    before() {
-      interrupted.push(current);
-      enter(watches.get(hooks.executionAsyncResource()));
-    },
-    after: () => enter(interrupted.pop()),
-  });
-}
-
-/** Runs `body` with working sources, and tells `onUse` of each use, until its result has settled. */
-export function watchingSources(onUse: (what: string) => void, body: () => unknown): unknown {
-  const watch: Watch = { onUse, isOpen: true };
-  // The hook slows all promises of the process, so it is on only while it is needed.
-  if (openWatches++ === 0) (hook ??= hookOfWatches())?.enable();
+/** Runs `body`, and tells `onUse` of each use of a source, until its result has settled. */
+export function watchingSources<R>(
+  onUse: (what: string) => void,
+  body: () => R | Promise<R>,
+): R | Promise<R> {
+  const watch: Watch = { onUse, startMs: unwatched(presentMs), isOpen: true };
+  watches ??= new (asyncHooks()!.AsyncLocalStorage)<Watch | undefined>();
+  openWatches++;
+  replaceSources();
   const close = (): void => {
     watch.isOpen = false;
     if (--openWatches > 0) return;
-    hook?.disable();
-    interrupted.length = 0;
-    enter(undefined);
+    while (restorers.length > 0) restorers.pop()!();
+    // Where promise hooks carry a storage, it slows all promises of the process.
+    if (promiseHooks() !== null) watches!.disable();
   };
   let awaits = false;
   try {
-    return under(watch, () => {
-      const result = body();
-      if (!isThenable(result)) return result;
-      if (hook === undefined) tell("await, after which this runtime does not let Kvorum watch clocks");
-      const settled = Promise.resolve(result).finally(close);
-      awaits = true;
-      return settled;
-    });
+    const result = watches.run(watch, body);
+    awaits = isThenable(result);
+    return awaits ? Promise.resolve(result).finally(close) : result;
   } finally {
     if (!awaits) close();
   }
