@@ -8,7 +8,8 @@ import { readable } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { signatureOf } from "./releases/method-signature.ts";
 import type { KnownSignature } from "./releases/signature.ts";
-import { tryOut } from "../state/construct.ts";
+import { timelessContext } from "../state/calls/call-context.ts";
+import { construct, type Fields, tryOut } from "../state/construct.ts";
 import { refuseDependentFields } from "../state/dependent-fields.ts";
 import { Comparison } from "../state/determinism/comparison.ts";
 import { isDevelopment } from "../state/determinism/guard.ts";
@@ -69,7 +70,7 @@ export interface ClassOptions<T> {
    */
   readonly transient?: readonly ((keyof T & string) | (string & {}))[];
   /**
-   * For a served class: fields that get their starting value from a dependency, and are stored all the same. `serve`
+   * For a served class: fields that start with text or bytes from a dependency, and are stored all the same. `serve`
    * refuses such a field unless this option or `transient` lists it.
    */
   readonly stored?: readonly ((keyof T & string) | (string & {}))[];
@@ -281,18 +282,24 @@ export class Definition<T extends object = object> {
         throw badRequest(
           `stored lists "${unstored}", which is transient, or holds a dependency instead of a copy.`,
         );
+      this.checkDependencies("", initial.fields);
       checkTableSteps(tablesIn(graph), this);
       if (server !== undefined) this.members = membersOfClass(this, initial, tablesIn(graph));
       this.tables = [...tablesIn(graph).keys()];
     });
     if (lack !== null && (replicated || server !== undefined)) throw lack;
     this.canConstruct = lack === null;
-    if (this.tables !== null) this.checkDependencies("");
   }
 
   /** Throws if a dependency would be stored. A constructor that needs the name of its object is checked with the first. */
-  checkDependencies(object: string): void {
-    if (!this.#storesNoDependency) refuseDependentFields(this, this.#stored, object);
+  checkDependencies(object: string, initial?: Fields): void {
+    if (this.#storesNoDependency) return;
+    refuseDependentFields(
+      this,
+      initial ?? construct(this, timelessContext(object)).fields,
+      this.#stored,
+      object,
+    );
     this.#storesNoDependency = true;
   }
 

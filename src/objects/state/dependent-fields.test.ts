@@ -1,5 +1,5 @@
-import { createHash, createSecretKey, randomInt, randomUUID } from "node:crypto";
-import { expect, test, vi } from "vitest";
+import { randomInt, randomUUID } from "node:crypto";
+import { expect, test } from "vitest";
 import { z } from "zod";
 import { context, served } from "../../entries/client.ts";
 import { simulate } from "../../entries/testing.ts";
@@ -10,12 +10,9 @@ import type { ObjectClass } from "../classes/types.ts";
 const KEY = "mail_key_Xq7Lm2Rt9Vb4";
 
 class Vault {
-  readonly #secrets = new Map([["mail", KEY]]);
-  get mail(): string {
-    return KEY;
-  }
-  get(name: string): string | undefined {
-    return this.#secrets.get(name);
+  readonly options = { token: "vault-token" };
+  get closed(): never {
+    throw new Error("No getter is to be called.");
   }
 }
 
@@ -25,16 +22,17 @@ const configOf = () =>
     hex: "00ff00ff00ff00ff",
     url: "postgres://app:hunter2@db.invalid:5432/app",
     mode: "live",
+    pin: "1234",
+    password: "secret",
+    socket: { readiness: "open" },
+    tenants: ["acme"],
     credits: 0,
     isPro: false,
-    launch: new Date(0),
-    bytes: Buffer.from(KEY),
+    bytes: Buffer.from([200, 1, 2, 3, 4, 5, 6, 7, 255]),
     mail: { smtp: { password: KEY } },
     keys: new Map([["mail", KEY]]),
     tokens: new Set([KEY]),
     vault: Object.freeze(new Vault()),
-    signing: createSecretKey(Buffer.from(KEY)),
-    secret: (): string => KEY,
   });
 type Config = ReturnType<typeof configOf>;
 
@@ -43,6 +41,7 @@ function serve(fill: (config: Config) => unknown, options: ClassOptions<object> 
     sent = 0;
     mode = "live";
     value: unknown;
+    password = "";
     config: Config;
     constructor(given: Config) {
       this.config = given;
@@ -59,31 +58,29 @@ test.each<[string, (config: Config) => unknown]>([
   ["a string", ({ key }) => key],
   ["a longer string", ({ key }) => `Bearer ${key}`],
   ["an encoding", ({ key }) => btoa(`api:${key}`)],
-  ["a hash", ({ key }) => createHash("sha256").update(key).digest()],
+  [
+    "the encoding of a checked value",
+    ({ key }) => `Basic ${btoa(`${z.string().startsWith("mail_").parse(key)}:`)}`,
+  ],
+  ["a URL", ({ url }) => `https://a.invalid/?db=${encodeURIComponent(url)}`],
+  ["hexadecimal", ({ key }) => Buffer.from(key).toString("hex")],
+  ["the bytes of a string", ({ key }) => new TextEncoder().encode(key)],
+  ["base64url", ({ bytes }) => bytes.toString("base64url")],
+  ["a short string", ({ pin }) => `PIN ${pin}`],
+  ["a word that the class names", ({ password }) => password],
+  ["a string that is joined with a random one", ({ key }) => randomUUID() + key],
   ["decoded bytes", ({ hex }) => Buffer.from(hex, "hex")],
   ["encoded bytes", ({ bytes }) => bytes.toString("base64")],
-  ["a part of a string", ({ url }) => new URL(url).password],
-  ["a number", ({ credits }) => credits],
-  ["a choice", ({ isPro }) => (isPro ? 100 : undefined)],
-  ["a time", ({ launch }) => launch.getTime()],
-  ["a deadline", ({ credits }) => Date.now() + credits],
+  ["the password of a URL", ({ url }) => new URL(url).password],
   ["an object from deep inside", ({ mail }) => mail.smtp],
   ["a copy", ({ mail }) => structuredClone(mail)],
   ["a member beside a random one", ({ key }) => ({ id: randomUUID(), headers: [{ key }] })],
   ["a key of a map", ({ key }) => new Map([[key, 0]])],
   ["an entry", ({ keys }) => keys.get("mail")],
   ["the elements of a set", ({ tokens }) => [...tokens]],
-  ["the result of a getter", ({ vault }) => vault.mail],
-  ["the result of a method", ({ vault }) => vault.get("mail")],
-  ["the result of a function", ({ secret }) => secret()],
-  [
-    "a value beside a checked one",
-    (config) => btoa(z.object({ mode: z.enum(["live"]), key: z.string() }).parse(config).key),
-  ],
-  ["a checked value", ({ key }) => `Bearer ${z.string().startsWith("mail_").parse(key)}`],
-  ["a value beside one that has no stand-in", ({ key, signing }) => (structuredClone(signing), key)],
+  ["a member of an instance", ({ vault }) => vault.options.token],
 ])("a field that gets %s from a dependency is refused, unless an option lists it", (_, fill) => {
-  const refusal = /fills this\.value from .* transient: \["value"\].* stored: \["value"\]/;
+  const refusal = /fills this\.value with .* transient: \["value"\].* stored: \["value"\]/;
   expect(() => serve(fill)).toThrow(refusal);
   const snapshotWith = (options: ClassOptions<object>): string =>
     ObjectState.create(serve(fill, options), "one").snapshot();
@@ -95,30 +92,40 @@ test("the option stored cannot list a field that is left out", () => {
   expect(() => serve(({ mail }) => mail, { stored: ["value"] })).toThrow("instead of a copy");
 });
 
-let made = 0;
-
 test.each<[string, (config: Config) => unknown]>([
-  ["equals a value of a dependency", ({ credits, mode }) => [credits * 0, mode && "live"]],
+  ["is a number or a boolean of a dependency", ({ credits, isPro }) => [credits, isPro]],
+  ["equals a literal of the class", () => "live"],
+  ["equals a word whose property the class does not name", () => "open"],
+  ["has a short string as a part of a word", () => ["a12345", "ab-1234-cd"]],
   ["is an object of a dependency", ({ vault }) => vault],
   ["is random", () => [randomUUID(), randomInt(2), Math.random() < 0.5]],
-  ["is the time", () => [Date.now(), new Date(), performance.now()]],
-  ["is counted", () => made++ % 2],
-  ["is set after a check", ({ mode }) => (z.enum(["live"]).parse(mode), "live")],
+  ["is the time", () => [Date.now(), new Date(), new Date().toISOString()]],
 ])("a field that %s is accepted", (_, fill) => {
   expect(serve(fill).canConstruct).toBe(true);
 });
 
-test("no function of a dependency gets an altered value, and none changes it", () => {
-  const secret = vi.fn<(...args: unknown[]) => string>(() => KEY);
-  const config = { ...configOf(), secret };
-  serve((given) => void (given.secret as typeof secret)(given.key), {}, config);
-  expect(new Set(secret.mock.calls.flat())).toEqual(new Set([KEY]));
-  expect(config.bytes.toString()).toBe(KEY);
+test("a server tries a constructor once, with the very dependencies", () => {
+  const given: unknown[] = [];
+  const [definition, config] = [serve((each) => given.push(each) && randomUUID()), configOf()];
+  given.length = 0;
+  definition.servedWith([config], console.error);
+  expect(given.map((each) => each === config)).toEqual([true]);
+});
+
+test("a long dependency is not read to its end", () => {
+  let read = 0;
+  const prices = new Proxy(Array<string>(50_000).fill("item 1"), {
+    get: (all, key) => (read++, Reflect.get(all, key)),
+    getOwnPropertyDescriptor: (all, key) => (read++, Reflect.getOwnPropertyDescriptor(all, key)),
+  });
+  serve((): unknown => randomUUID(), {}, { ...configOf(), tenants: prices });
+  expect(read).toBeLessThan(5_000);
 });
 
 test("a constructor that needs the name of its object is refused at the first one", () =>
   simulate({ keyspaces: {}, nodes: 1, seed: 1, faults: [] }, async (sim) => {
     class Tenant {
+      name = context().name;
       key: string;
       constructor(keys: Record<string, string>) {
         this.key = keys[context().name]!;
@@ -126,8 +133,8 @@ test("a constructor that needs the name of its object is refused at the first on
       send(): void {}
     }
     const { tenants } = await sim.connect({ keyspaces: { tenants: served(Tenant) }, ensure: true });
-    await tenants.serve({ dependencies: [{ acme: KEY }], onError() {} });
-    await expect(tenants.get("acme").call.send()).rejects.toThrow("fills this.key");
+    await tenants.serve({ dependencies: [{ acme: KEY, name: "acme" }], onError() {} });
+    await expect(tenants.get("acme").call.send()).rejects.toThrow("fills this.key with");
   }));
 
 test("a stored secret goes when its field becomes transient, and a rollback starts the field anew", () => {
@@ -158,25 +165,8 @@ test("a stored secret goes when its field becomes transient, and a rollback star
       await server.close();
       return results;
     };
-    expect(await deploy("stored", "old")).toEqual(["old", [1, "old"], [2, "old"]]);
+    expect(await deploy("stored", "gone")).toEqual(["gone", [1, "gone"], [2, "gone"]]);
     expect(await deploy("transient", "new")).toEqual(["new", [3, "new"], [4, "new"]]);
     expect(await deploy("stored", "last")).toEqual(["last", [5, "last"], [6, "last"]]);
   });
-});
-
-test("a constructor that connects at once is given no other valid host or port", () => {
-  const seen = new Set<string>();
-  class Connecting {
-    sent = 0;
-    constructor({ host, port, text }: { host: string; port: number; text: string }) {
-      for (const url of [`redis://${host}:${port}`, `redis://${host}:${text}`])
-        if (URL.canParse(url)) seen.add(url.toLowerCase());
-    }
-  }
-  const dependencies = [{ host: "db", port: 6379, text: "6379" }];
-  new Definition(Connecting as ObjectClass, {}, { replicated: false }).servedWith(
-    dependencies,
-    console.error,
-  );
-  expect([...seen]).toEqual(["redis://db:6379"]);
 });

@@ -60,6 +60,8 @@ export const kindOfMethod = (method: Method | undefined): string =>
 
 const sourceOf = ({ constructor }: object): string => Function.prototype.toString.call(constructor);
 
+export const sourceOfClass = (Class: ValueClass): string => prototypesOf(Class).map(sourceOf).join("\n");
+
 /** The code of the class and of those that it extends. */
 export const codeOfClass = (Class: ValueClass): string =>
   prototypesOf(Class).map(sourceOf).map(codeOf).join("\n");
