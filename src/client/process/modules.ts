@@ -11,7 +11,17 @@ export interface AsyncStorage<Store> {
   disable(): void;
 }
 
+export interface AsyncHook {
+  enable(): void;
+  disable(): void;
+}
+
 interface AsyncHooks {
+  createHook(callbacks: {
+    init(id: number, type: string, trigger: number, resource: object): void;
+    before(): void;
+    after(): void;
+  }): AsyncHook;
   readonly AsyncLocalStorage: new <Store>() => AsyncStorage<Store>;
   readonly AsyncResource: new (type: string) => { runInAsyncScope<R>(body: () => R): R };
   executionAsyncResource(): object;

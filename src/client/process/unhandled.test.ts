@@ -8,7 +8,7 @@ const PROGRAM = `
   const { AsyncLocalStorage } = require("node:async_hooks");
   const owners = new AsyncLocalStorage();
   let isHooked = false;
-  guardProcess(() => ((isHooked = true), owners.getStore()), console.log, () => undefined);
+  guardProcess(() => ((isHooked = true), owners.getStore()), console.log);
   owners.run("a method", async () => { await null; throw "has failed"; });
   console.log(isHooked ? "hook" : "no hook");`;
 

@@ -29,14 +29,10 @@ const shared = globalThis as { [GUARD]?: Guard };
 
 export const installedGuard = (): Guard | undefined => shared[GUARD];
 
-/**
- * `currentOwner` tells whose code is running. `handlerFor` takes the errors that the engine throws at such code on
- * Kvorum's behalf. Only the first call counts, among all copies of the package.
- */
+/** `currentOwner` tells whose code is running. Only the first call counts, among all copies of the package. */
 export function guardProcess<Owner>(
   currentOwner: () => Owner | undefined,
   report: (owner: Owner, reason: unknown) => void,
-  handlerFor: (owner: Owner, thrown: unknown) => (() => void) | undefined,
 ): Guard {
   if (shared[GUARD] !== undefined) return shared[GUARD];
   const { process } = globalThis as unknown as { process: NodeProcess };
@@ -49,8 +45,7 @@ export function guardProcess<Owner>(
 
   // A monitor changes nothing for other errors, and runs just before Node.js looks for listeners.
   process.on("uncaughtExceptionMonitor", (thrown) => {
-    const owner = currentOwner();
-    const handler = handlerOf(thrown) ?? (owner === undefined ? undefined : handlerFor(owner, thrown));
+    const handler = handlerOf(thrown);
     if (handler !== undefined && process.hasUncaughtExceptionCaptureCallback?.() !== true)
       process.prependOnceListener("uncaughtException", handler);
   });

@@ -82,12 +82,14 @@ export class GeneratorRun {
         this.#generator = definition.functionOf(method).apply(instance, decoded) as AsyncGenerator;
       }
       const { done = false, value } = await builtIns.around(() =>
-        cancels ? this.#generator!.return(undefined) : this.#generator!.next(),
+        this.#graph.watching(this.#scope, () =>
+          cancels ? this.#generator!.return(undefined) : this.#generator!.next(),
+        ),
       );
       this.#scope.failure = builtIns.restore() ?? this.#scope.failure;
       this.#graph.stepping?.delete(this.#scope);
       this.#proxies?.checkUnchanged();
-      if (this.#pin !== null && !this.#graph.isOpen) this.#scope.failure ??= this.#graph.auditIdle();
+      if (this.#pin !== null) this.#scope.failure ??= this.#graph.auditReader(this.#scope);
       if (this.#scope.failure !== undefined) throw this.#scope.failure;
       return { isLast: done, text: encodeResult(value, definition.maxResultBytes, definition.classes) };
     };
@@ -106,7 +108,7 @@ export class GeneratorRun {
 
   /** Runs other code of the class as part of its open call. */
   include(body: (instance: object) => void): void {
-    withinAsync(this.#scope, () => body(this.#graph.root.proxy));
+    withinAsync(this.#scope, () => this.#graph.watching(this.#scope, () => body(this.#graph.root.proxy)));
   }
 
   /** Throws if the changes since `begin` cannot be stored, and has then taken them back. */

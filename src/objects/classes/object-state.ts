@@ -248,6 +248,7 @@ export class ObjectState<T extends object = object> {
   ): void {
     const scope = this.#begin(method, context);
     if (scope instanceof Error) return done(failure(scope));
+    const graph = this.#graph;
     // After an abort, the method may still end in either way.
     const fail = (thrown: unknown): void => {
       scope.builtIns?.restore();
@@ -259,7 +260,9 @@ export class ObjectState<T extends object = object> {
       if (scope.ended) return fail(undefined);
       let outcome: Applied;
       try {
-        const settling = settle && withinAsync(scope, () => settle(this.#graph.root.proxy), inSameContext);
+        const settling =
+          settle &&
+          withinAsync(scope, () => graph.watching(scope, () => settle(graph.root.proxy)), inSameContext);
         if (settling) return wait(settling.then(() => result));
         outcome = this.#commit(scope, result);
       } catch (thrown) {
@@ -320,7 +323,7 @@ export class ObjectState<T extends object = object> {
       let value = this.#start(scope, proxies.proxyOf(graph.root.proxy) as object, method, args);
       if (isThenable(value)) value = await bounded(value);
       proxies.checkUnchanged();
-      if (!graph.isOpen) scope.failure = graph.auditIdle() ?? scope.failure;
+      scope.failure = graph.auditReader(scope) ?? scope.failure;
       return { ok: true, result: this.#resultOf(scope, value), patch: null, undo: () => undefined };
     } catch (thrown) {
       return failure(scope.builtIns?.restore() ?? thrown);
@@ -381,7 +384,9 @@ export class ObjectState<T extends object = object> {
       return decoded instanceof Promise ? decoded.then(run) : run(decoded);
     };
     // The server has cleaned the context before its hook `trace` put a span there.
-    const result = builtIns.around(() => withinAsync(scope, start, inSameContext));
+    const result = builtIns.around(() =>
+      withinAsync(scope, () => this.#graph.watching(scope, start), inSameContext),
+    );
     if (isThenable(result)) scope.builtIns = builtIns;
     return result;
   }

@@ -54,7 +54,7 @@ type Indexed<Row, Field> = Row extends unknown
 
 /**
  * Rows by key, in the order of their keys. Writes commit with their call, and reads see them at once. As in a `Map`,
- * changing an object that the call has read or stored changes its row. When the call ends, that object is frozen.
+ * changing an object that the call has read or stored changes its row. A later call must look it up again.
  */
 export interface Table<Row> extends TableRows<Row> {
   /**

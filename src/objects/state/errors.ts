@@ -65,21 +65,6 @@ export function refusal<E extends KvorumError>(error: E): E {
   return error;
 }
 
-export const FROZEN_COLLECTION = "Cannot change a frozen Map, Set or Date";
-
-/** Engines give these errors no code. The second line has the words of JavaScriptCore. */
-const FROZEN_WRITE = [
-  /^Cannot (assign to read only|(add|delete|define|redefine) property|change a frozen)/,
-  /^(Attempted to assign to readonly|Unable to delete property|Attempting to define property on object)/,
-];
-
-const WHY_FROZEN =
-  ". Kvorum freezes rows and stored objects where it cannot store a change: in read-only code, after their call, and " +
-  "once a generator has let them go. Look it up again through this, in a method that may write, or change a copy.";
-
-export const isFrozenWrite = (thrown: unknown): boolean =>
-  thrown instanceof TypeError && FROZEN_WRITE.some((words) => words.test(thrown.message));
-
 /** Describes anything that can be thrown. Never throws, even if a getter of the value does. */
 export function recordOf(thrown: unknown): ErrorRecord {
   try {
@@ -98,7 +83,7 @@ function readRecord(thrown: unknown): ErrorRecord {
     name: (typeof known === "string" ? known : "Error").slice(0, MAX_NAME_LENGTH),
     message:
       typeof message === "string"
-        ? message.slice(0, MAX_MESSAGE_LENGTH) + (isFrozenWrite(thrown) ? WHY_FROZEN : "")
+        ? message.slice(0, MAX_MESSAGE_LENGTH)
         : "The method threw an object without a message.",
     ...(typeof code === "string" && { code: code.slice(0, MAX_NAME_LENGTH) }),
     ...(Number.isFinite(code) && { code: code as number }),

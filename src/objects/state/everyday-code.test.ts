@@ -3,7 +3,6 @@ import { AsyncResource } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { runInThisContext } from "node:vm";
 import { describe, expect, test, vi } from "vitest";
-import { expectOutput } from "../../../test/output.ts";
 import { context } from "../classes/context.ts";
 import { type ClassOptions, Definition } from "../classes/definition.ts";
 import { decodeValue } from "../classes/encoding.ts";
@@ -13,7 +12,6 @@ import { type Applied, ObjectState } from "../classes/object-state.ts";
 import { plainCopy } from "../classes/plain-copy.ts";
 import { callContext } from "./calls/call-context.ts";
 import { revisionOf } from "./parts/revisions.ts";
-import { containRejections } from "./calls/floating.ts";
 
 class Line {
   cents = 300;
@@ -147,27 +145,6 @@ test("a callback's uncaught write to a removed value fails its call instead of t
   const error = await write.catch((thrown: unknown) => thrown);
   process.listeners("unhandledRejection")[0]!(error, write);
   expect(await call).toMatchObject({ error: { message: expect.stringContaining("removed") } });
-});
-
-test("a callback's uncaught write to an original fails its call instead of the process", async () => {
-  expectOutput(/A callback failed/);
-  const [state, items] = [order(define(false).servedWith([], () => undefined)), [] as number[]];
-  containRejections();
-  apply(state, (self) => (self.items = items));
-  script = () =>
-    new Promise((resolve) =>
-      setTimeout(() => {
-        try {
-          resolve(items.push(1));
-        } catch (error) {
-          process.emit("uncaughtExceptionMonitor", error as Error);
-          process.rawListeners("uncaughtException")[0]!(error);
-        }
-      }),
-    );
-  expect(await applyAsync(state, "run", [], CONTEXT)).toMatchObject({
-    error: { message: expect.stringContaining("Kvorum freezes") },
-  });
 });
 
 describe("a generator", () => {

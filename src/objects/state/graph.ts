@@ -9,8 +9,8 @@ import { ALL_KEYS, Overlap } from "./calls/overlap.ts";
 import { currentScope, resumedBy, type Scope } from "./calls/scope.ts";
 import { reportErasedWrite, reportOutdatedCache } from "./calls/warnings.ts";
 import { Audit, wantsAudits } from "./originals/audit.ts";
-import { freeze } from "./originals/frozen.ts";
-import { type Copies, isShared } from "./originals/relinking.ts";
+import { Released } from "./originals/released.ts";
+import type { Copies } from "./originals/relinking.ts";
 import type { TransientLinks } from "./originals/transient.ts";
 import { addsData, perform, undo } from "./parts/changes.ts";
 import { Mirrors, type NativeWrites, recordMirror, resetMirror } from "./parts/mirrors.ts";
@@ -37,6 +37,7 @@ export interface Layout extends NativeWrites {
   readonly isReplicated: boolean;
   /** False if the option `guard` is. */
   readonly allowsAudits: boolean;
+  readonly dependencies: readonly unknown[];
   readonly report: WrittenState["report"];
 }
 
@@ -51,12 +52,16 @@ const UNCHANGED: Committed = { patch: null, undo: () => undefined };
 
 /** From this length of a call's log on, a slot that is written again reuses its entry. */
 const COALESCE_FROM = 32;
+/** Searching all of the log would make a loop of removals quadratic. */
+const RECENT_CHANGES = 64;
 
 export class Graph implements Tracker, WrittenState {
   readonly layout: Layout;
   /** In production, null until a served state meets a typed array. */
   audit: Audit | null;
   readonly root: Part;
+  /** Null for a replicated state. Whether its calls succeed must not depend on what their process has run before. */
+  readonly released: Released | null;
   /** The fields that have been given initial values. */
   fields: readonly string[];
   transient: Map<unknown, unknown> | null = null;
@@ -104,6 +109,7 @@ export class Graph implements Tracker, WrittenState {
     this.audit = layout.allowsAudits && wantsAudits() ? new Audit(layout.isReplicated, true) : null;
     this.fields = fields;
     this.root = newRoot(this, layout.Class.prototype);
+    this.released = layout.isReplicated ? null : new Released(layout, this.root);
     this.size = HEADER_BYTES + bytesOfNames(fields) + partBytes(this.root);
   }
 
@@ -134,27 +140,30 @@ export class Graph implements Tracker, WrittenState {
 
   addMirror(part: Part): void {
     if (this.audit?.isThorough === true) this.audit.addMirror(part);
-    else if (part.kind === "bytes" && !this.layout.isReplicated) this.#auditOfBytes.addMirror(part);
+    else if (part.kind === "bytes" && !this.layout.isReplicated)
+      (this.audit ??= new Audit(false, false)).addMirror(part);
   }
 
-  get #auditOfBytes(): Audit {
-    return (this.audit ??= new Audit(false, false));
-  }
-
-  /** Nothing would store a later change of these objects, so it has to fail (T9), unless they still have a run. */
-  letGo(objects: Iterable<object>, isHeld?: (object: object) => boolean): void {
-    for (const object of objects) {
-      if (partOf(object) !== undefined || isShared(object) || isHeld?.(object) === true) continue;
-      if (ArrayBuffer.isView(object)) this.#auditOfBytes.addBytes(object);
-      else freeze(object);
-    }
-  }
-
-  /** The code that has stored these originals has ended. */
+  /** The code that has stored these originals has ended, so nothing would store their changes (T9). */
   letGoOriginals(copies: Copies, scope: Scope | null): void {
-    // Whether a replicated call succeeds must not depend on what its process has run before.
-    if (this.layout.isReplicated) this.audit?.addOriginals(copies);
-    else this.letGo(copies.keys(), scope?.context.holdsAsRow);
+    if (this.released === null) return this.audit?.addOriginals(copies);
+    for (const [original, part] of copies)
+      if (part !== undefined && scope?.context.holdsAsRow?.(original) !== true)
+        this.released.add(original, part);
+  }
+
+  /** Runs code of the class, which must not change what has been let go. */
+  watching<R>(scope: Scope, body: () => R): R {
+    return this.released === null ? body() : this.released.watching(scope, body);
+  }
+
+  /** Whether the running call has just taken the part out of the state. Its references count only at the commit. */
+  hasRemoved(part: Part): boolean {
+    const count = (slots: readonly unknown[]): number => slots.filter((slot) => partOf(slot) === part).length;
+    const recent = this.#changes.slice(-RECENT_CHANGES).filter(({ type }) => type !== "bytes");
+    return (
+      recent.reduce((left, { added, dropped }) => left + count(added) - count(dropped), part.references) <= 0
+    );
   }
 
   /** Lets the code of this scope write, until `commit` or `rollBack`. */
@@ -318,6 +327,7 @@ export class Graph implements Tracker, WrittenState {
       const written = this.#touched?.written() ?? [];
       written.forEach(resetMirror);
       this.overlap?.onRollBack(written);
+      if (this.#scope !== null) this.released?.takeRefusal(this.#scope);
       // So that the next call is not blamed for this one's writes.
       if (this.#auditOfCall !== null) this.auditIdle();
     } catch (error) {
@@ -348,6 +358,11 @@ export class Graph implements Tracker, WrittenState {
     return this.audit?.takeRefusal(this.root);
   }
 
+  /** Returns the refusal of what read-only code has written past its proxies. */
+  auditReader(scope: Scope): KvorumError | undefined {
+    return this.released?.takeRefusal(scope) ?? (this.isOpen ? undefined : this.auditIdle());
+  }
+
   #mirrorsOfOthers(): Mirrors[] {
     return [...(this.stepping ?? [])].flatMap((scope) =>
       scope === this.#scope ? [] : scope.generator!.mirrors,
@@ -363,13 +378,21 @@ export class Graph implements Tracker, WrittenState {
     throw refused;
   }
 
+  #lostChange(): KvorumError | undefined {
+    return this.#scope === null ? undefined : this.released?.takeRefusal(this.#scope);
+  }
+
   /** Throws if the changes cannot be stored. The caller must then roll back. */
   commit(addedFields?: readonly string[]): Committed {
     if (this.#touched !== null && oldRules() === "calls") return this.#commitOldCall(this.#touched.written());
     this.isCatchingUp = true;
     this.#auditOfCall?.compareMirrors(this.#touched, () => this.#mirrorsOfOthers());
     this.#touched?.written().forEach(recordMirror);
-    if (this.#changes.length === 0) this.#checkUntracked();
+    if (this.#changes.length === 0) {
+      this.#checkUntracked();
+      const lost = this.#lostChange();
+      if (lost !== undefined) throw lost;
+    }
     const committed = this.#changes.length === 0 ? UNCHANGED : this.#commitChanges(addedFields);
     this.#close();
     return committed;
@@ -462,9 +485,13 @@ export class Graph implements Tracker, WrittenState {
           ? `The changes of this call take ${utf8Length(patch)} bytes`
           : null;
     // A full state that could not take a new field could not be loaded, and so never shrink.
-    if (excess !== null && addedFields === undefined) {
+    const tooLarge =
+      excess !== null && addedFields === undefined ? stateTooLarge(excess, maxBytes) : undefined;
+    // After the counts, since a call may change an original whose copy it replaces.
+    const refused = tooLarge ?? this.#lostChange();
+    if (refused !== undefined) {
       counts.undo();
-      throw stateTooLarge(excess, maxBytes);
+      throw refused;
     }
     const changed = this.#accept(patch, adoption.parts.length, counts, addedFields);
     // A generator may go on changing its originals.

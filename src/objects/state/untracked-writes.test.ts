@@ -35,13 +35,13 @@ class Board {
   }
 }
 
-function board(replicated = false): {
+function board(): {
   state: ObjectState<Board>;
   call: (body: Script, method?: string) => Applied;
   stored: () => Board;
 } {
   const transient = ["helper", "index", "kept", "append", "forget"];
-  const definition = new Definition(Board, { transient, guard: false }, { replicated });
+  const definition = new Definition(Board, { transient, guard: false }, { replicated: false });
   const [snapshot, patches] = [ObjectState.create(definition, "board").snapshot(), [] as string[]];
   const restore = (): ObjectState<Board> => ObjectState.restore(definition, "board", snapshot, patches);
   const state = restore();
@@ -128,7 +128,7 @@ describe("a transient field", () => {
     add(70);
     const applied = add(71);
     if (applied.ok) applied.undo();
-    call((self) => [self.index.get(70)!.score++, self.index.get(71)]);
+    call((self) => [self.index.get(70)!.score++, self.index.get(71)!.score++]);
     expect([searches, stored().users.slice(70)]).toEqual([0, [{ score: 1 }]]);
   });
 
@@ -148,10 +148,9 @@ describe("a transient field", () => {
 
   test("points to the original object again when the call is undone", () => {
     const { call } = board();
-    const user = { score: 0 };
-    const applied = call((self) => self.users.push((self.kept = user)));
+    const applied = call((self) => self.users.push((self.kept = { score: 0 })));
     if (applied.ok) applied.undo();
-    expect(call((self) => expect(self.kept).toBe(user))).toMatchObject({ ok: true, patch: null });
+    expect(call((self) => (self.kept as User).score++)).toMatchObject({ ok: true, patch: null });
   });
 
   test("does not modify a shared value that belongs to a module", () => {
@@ -167,19 +166,16 @@ describe("a transient field", () => {
     expect(stored().files).toEqual([Buffer.of(7)]);
   });
 
-  test.each([0, 99, 199])(
-    "fails a write to original %i of the 200 in a closure of a replicated object",
-    (at) => {
-      const { call } = board(true);
-      const users = Array.from({ length: 200 }, () => ({ score: 0 }));
-      for (const some of [users.slice(0, 100), users.slice(100)])
-        call((self) => [self.users.push(...some), (self.kept = () => users[at]!.score++)]);
-      expect(call((self) => (self.kept as () => void)())).toMatchObject({ error: { code: "bad-request" } });
-    },
-  );
+  test.each([0, 99, 199])("fails a write to original %i of the 200 in a closure", (at) => {
+    const { call } = board();
+    const users = Array.from({ length: 200 }, () => ({ score: 0 }));
+    for (const some of [users.slice(0, 100), users.slice(100)])
+      call((self) => [self.users.push(...some), (self.kept = () => users[at]!.score++)]);
+    expect(call((self) => (self.kept as () => void)())).toMatchObject({ error: { code: "bad-request" } });
+  });
 
   test("compares a bounded number of original objects, and the same ones after an undo", () => {
-    const { call } = board(true);
+    const { call } = board();
     const compared = new Set<number>();
     const users = Array.from(
       { length: 900 },
@@ -204,7 +200,8 @@ describe("a transient field", () => {
       (script = body),
       state.readAsync("run", "[]", callContext("board", 0, 1))
     );
-    expect(await read((self) => self.append({ score: 0 }))).toMatchObject({ error: { name: "TypeError" } });
+    expect(await read((self) => self.append({ score: 0 }))).toMatchObject({ error: { code: "bad-request" } });
+    expect(await read((self) => self.append())).toMatchObject({ ok: true });
   });
 
   test("stores a write to the first of 100 typed arrays in a closure", () => {
@@ -218,15 +215,12 @@ describe("a transient field", () => {
     expect(stored().files[0]).toEqual(Buffer.of(7));
   });
 
-  test.each([
-    [true, { code: "bad-request" }],
-    [false, { name: "TypeError" }],
-  ])("fails a call whose write goes to an original in a closure (replicated: %s)", (replicated, error) => {
-    const { call } = board(replicated);
+  test("fails a call whose write goes to an original in a closure", () => {
+    const { call } = board();
     const user = { score: 0 };
     call((self) => [self.users.push(user), (self.kept = () => user.score++)]);
     const writes: Script[] = [(self) => (self.kept as () => void)(), (self) => self.append({ score: 0 })];
-    for (const write of writes) expect(call(write)).toMatchObject({ error });
+    for (const write of writes) expect(call(write)).toMatchObject({ error: { code: "bad-request" } });
     expect(call((self) => self.forget())).toMatchObject({ error: { name: "TypeError" } });
   });
 });

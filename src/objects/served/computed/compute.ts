@@ -1,7 +1,7 @@
 /** Answers a call of a computed method with a kept result, or runs the method and notes what it reads (SPEC.md). */
 import { inSameContext } from "../../../client/process/contexts.ts";
 import { asyncHooks, type AsyncStorage } from "../../../client/process/modules.ts";
-import { andThen, type ComputedCall, type Encoded, encodeComputed } from "../../classes/computed.ts";
+import { andThen, type ComputedCall, type Encoded } from "../../classes/computed.ts";
 import { encodeValue } from "../../classes/encoding.ts";
 import { currentScope, type Scope, withinAsync } from "../../state/calls/scope.ts";
 import { reportNotKept } from "../../state/calls/warnings.ts";
@@ -49,7 +49,7 @@ export function compute(run: CallingRun, call: ComputedCall): Encoded | null {
   const computation = { scope, reads: scope.computation?.reads ?? null, readSoFar: { rows: 0, bytes: 0 } };
   inCaller ??= new (asyncHooks()!.AsyncLocalStorage)<typeof computation>();
   const returned = inCaller.run(computation, () => call.body.apply(call.instance, call.args));
-  return andThen(returned, (value) => encodeComputed(value, classes, call.instance));
+  return andThen(returned, (value) => encodeValue(value, classes));
 }
 
 const isScalar = (value: unknown): boolean => Object(value) !== value && typeof value !== "symbol";
@@ -185,7 +185,7 @@ class Lookup {
       const instance = proxies.proxyOf(graph.root.proxy) as object;
       // A date that is only returned is first read when it is encoded.
       const encoded = watchingSources(this.#onUntracked, () =>
-        andThen(body.apply(instance, args), (value) => encodeComputed(value, graph.classes, instance)),
+        andThen(body.apply(instance, args), (value) => encodeValue(value, graph.classes)),
       );
       return andThen(encoded, (text: string) => keep(text, typeof encoded !== "string"));
     };

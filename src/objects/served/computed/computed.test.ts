@@ -135,13 +135,11 @@ test(
 );
 
 test(
-  "the method gets frozen copies of rows, also in a call that has written and in a generator",
+  "the method gets copies of rows, also in a call that has written and in a generator",
   play(async ({ call, write }) => {
     const doubled = idOf(async (org) => {
       await org.rows.count();
-      const row = (await org.rows.get("1"))!;
-      expect(() => row.tokens++).toThrow(TypeError);
-      return 2 * row.tokens;
+      return 2 * (await org.rows.get("1"))!.tokens;
     });
     const script: Script = async (org) => {
       (await org.rows.get("1"))!.tokens++;
@@ -156,20 +154,17 @@ test(
 );
 
 test(
-  "a caller may change its result but for what is stored, and the method may not write",
+  "a caller may change and store its result, and the method may not write",
   play(async ({ call, write, read }) => {
-    const found = idOf(async (org) => [{ seats: 0 }, org.plans[0], await org.rows.get("1")]);
-    for (const hasWritten of [false, false, true]) {
-      const change = (at: number): Promise<unknown> =>
-        write(async (org) => {
-          if (hasWritten) org.text += ".";
-          const objects = (await org.derive(found)) as Org["plans"];
-          org.plans.push(Object.assign(objects.splice(at, 1)[0]!, { seats: 2 }));
-        });
-      await change(0);
-      for (const at of [1, 2]) await expect(change(at)).rejects.toThrow("Kvorum freezes");
-    }
-    expect(await read((org) => org.plans.map(({ seats }) => seats))).toEqual([1, 2, 2, 2]);
+    const plans = idOf((org) => org.plans);
+    await write((org) => {
+      for (let turn = 0; turn < 3; turn++) {
+        const [plan] = org.derive(plans) as Org["plans"];
+        plan!.seats++;
+        if (turn > 0) org.plans.push(plan!);
+      }
+    });
+    expect(await read((org) => org.derive(plans))).toEqual([{ seats: 1 }, { seats: 2 }, { seats: 2 }]);
     await expect(call.derive(idOf((org) => org.rate++))).rejects.toThrow("A computed method cannot change");
     await expect(call.derive(idOf((org) => org.rows.clear()))).rejects.toThrow(
       "A computed method cannot use rows.clear",

@@ -16,6 +16,7 @@ import { type CallMaker, IS_RUN, type MadeCall } from "../../classes/maker.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import type { Table, TableContext } from "../../classes/table.ts";
 import { callContext, type Identity } from "../../state/calls/call-context.ts";
+import type { RowHome } from "../../state/originals/released.ts";
 import { contained, survivable } from "../../state/calls/floating.ts";
 import { currentScope, type Report } from "../../state/calls/scope.ts";
 import { WorkDraft } from "../schedule/work-draft.ts";
@@ -287,6 +288,10 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
 
   get holdsAsRow(): ((object: object) => boolean) | undefined {
     return this.tableDraft?.tables.holds;
+  }
+
+  storesRow(row: RowHome, object: object): boolean {
+    return this.tableDraft?.stores(row, object) === true;
   }
 
   openTable(name: string): Table<unknown> {

@@ -12,7 +12,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import { refusal } from "../../state/errors.ts";
-import { objectsIn } from "../../state/originals/frozen.ts";
+import { contentsOf } from "../../state/originals/contents.ts";
 import { stepsFor } from "../../state/steps.ts";
 import { utf8Length } from "../../state/values/storable.ts";
 import type { Backend } from "../base/backend.ts";
@@ -121,7 +121,7 @@ export function encodeRow({ definition, directory }: Backend, name: string, row:
   if (row === undefined) throw badRequest(`A row of ${name} cannot be undefined. Use delete(key).`);
   const text = rowText(definition.version, encodeValue(row, rowClasses(definition.classes)));
   if (COLLECTION.test(text))
-    for (const object of objectsIn(row))
+    for (const { object } of contentsOf(row))
       if ((object instanceof Map || object instanceof Set) && Object.keys(object).length > 0)
         throw badRequest(
           `A row of ${name} has a Map or a Set with a property, which cannot be stored. Use its methods.`,

@@ -1,6 +1,8 @@
 /** A change of a row or a stored object is stored, or throws (TB6, TB7). */
+import { runInThisContext } from "node:vm";
 import { describe, expect, test } from "vitest";
-import { plainCopy, table } from "../../../entries/client.ts";
+import { plainCopy, served, table } from "../../../entries/client.ts";
+import { simulate } from "../../../entries/testing.ts";
 import {
   blogWith,
   indexed,
@@ -43,7 +45,7 @@ const CHANGES: ((row: Row) => unknown)[] = [
   (row) => row.image[0]!++,
   (row) => (row.note.text = "b"),
 ];
-const REFUSED = /Kvorum freezes|A write to .* would be lost/;
+const REFUSED = /A write to .* would be lost/;
 
 let kept: unknown;
 
@@ -100,8 +102,12 @@ test.each<[string, (scene: Scene) => Promise<unknown>]>([
 ])("a later call fails if it changes any part of %s", (_, keep) =>
   withRow(async (scene) => {
     await keep(scene);
-    for (const change of CHANGES)
+    const before = plainCopy(kept);
+    for (const change of CHANGES) {
       await expect(scene.write(() => void change(kept as Row))).rejects.toThrow(REFUSED);
+      await expect(scene.write(() => sleep(1).then(() => void change(kept as Row)))).rejects.toThrow(REFUSED);
+    }
+    expect(kept).toEqual(before);
     await scene.write((posts) => posts.set("again", kept as Post));
     await scene.write(() => CHANGES.forEach((change) => change(plainCopy(kept as Row))));
   }),
@@ -124,6 +130,89 @@ test("a write to a typed array of the fields that an earlier call has kept fails
     await expect(write(() => (kept as Uint8Array)[0]!++)).rejects.toThrow("this.field.image would be lost");
     expect(await write((_, self) => bytesOf(self)[0])).toBe(0);
   }));
+
+test("the program may change its own objects that were stored, also while a method awaits", () => {
+  const [settings, prices] = [{ fee: 1 }, new Map([["tea", { cents: 1 }]])];
+  class Shop {
+    orders = table();
+    terms = settings;
+    prices: typeof prices;
+    constructor(list: typeof prices) {
+      this.prices = list;
+    }
+    buy(): void {
+      this.orders.add({ price: this.prices.get("tea") });
+    }
+    raise(): void {
+      this.prices.get("tea")!.cents++;
+    }
+    async read(): Promise<unknown[]> {
+      await sleep(100);
+      return [this.terms, (await this.orders.last(1))[0]!.value];
+    }
+  }
+  const keyspaces = { shops: served(Shop, { shards: 1 }) };
+  return simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
+    const errors: unknown[] = [];
+    await db.shops.serve({ dependencies: [prices], onError: (error) => errors.push(error) });
+    const { call } = db.shops.get("shop");
+    const refresh = (): unknown => [settings.fee++, prices.get("tea")!.cents++];
+    await call.buy();
+    refresh();
+    const [read] = await Promise.all([call.read(), sleep(50).then(refresh)]);
+    await call.raise();
+    expect(read).toEqual([{ fee: 1 }, { price: { cents: 1 } }]);
+    expect([settings, prices.get("tea"), errors]).toEqual([{ fee: 3 }, { cents: 4 }, []]);
+  });
+});
+
+test("a write that is not in strict mode is stored or refused like any other", () =>
+  play(async ({ write, read }) => {
+    const put = runInThisContext("(function (row, text) { row.text = text; })") as (
+      row: Post,
+      text: string,
+    ) => void;
+    const cached: Post = {};
+    for (const text of "ab") await write((posts) => (put(cached, text), posts.set("a", cached)));
+    await expect(write(() => put(cached, "c"))).rejects.toThrow(REFUSED);
+    await expect(write((posts) => (put(cached, "c"), posts.add(cached)))).rejects.toThrow(REFUSED);
+    await expect(read(async (posts) => put((await posts.get("a"))!, "c"))).rejects.toThrow(REFUSED);
+    expect(textsOf(await read((posts) => posts.first(9)))).toEqual(["b"]);
+  })());
+
+test("a call may change an original whose copy it replaces", () =>
+  play(async ({ write }) => {
+    const cached = { count: 0 };
+    for (const count of [1, 2])
+      await write((_, self) => void Object.assign(self, { field: Object.assign(cached, { count }) }));
+    expect(await write((_, self) => Reflect.get(self, "field"))).toEqual({ count: 2 });
+  })());
+
+test("a change to one of thousands of cached rows fails", () =>
+  play(async ({ write }) => {
+    const cached = Array.from({ length: 5_000 }, (): Post => ({ tags: [] }));
+    await write((posts) => cached.forEach((post) => posts.add(post)));
+    await expect(write(() => cached[7]!.tags!.push("lost"))).rejects.toThrow('"000000000008" of posts');
+  }, table)());
+
+test("a change to a row that no call has made is reported", () =>
+  play(async ({ write, errors }) => {
+    await write((posts) => posts.set("a", {}));
+    await write(keepRow);
+    (kept as Post).text = "lost";
+    await write(() => undefined);
+    expect(errors).toMatchObject([{ message: expect.stringContaining('"a" of posts was changed') }]);
+  })());
+
+test("what has left the fields is a row like any other", () =>
+  play(async ({ write, read }) => {
+    await write((_, self) => void Object.assign(self, { queue: [{}] }));
+    await write((posts, self) => {
+      const job = (Reflect.get(self, "queue") as Post[]).shift()!;
+      job.text = posts.add(job);
+    });
+    expect(textsOf(await read((posts) => posts.first(9)))).toEqual(["000000000001"]);
+  })());
 
 describe("an object under two keys", () => {
   const deposit: Script<Post> = (posts) => {

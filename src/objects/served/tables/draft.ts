@@ -1,6 +1,8 @@
 /** The tables as one run sees them: its writes, which commit with its call, and the limits of a run. */
 import type { StoredTable, StoredTables } from "../../../api/objects/tables.ts";
 import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
+import type { Contents } from "../../state/originals/contents.ts";
+import type { RowHome } from "../../state/originals/released.ts";
 import type { Backend } from "../base/backend.ts";
 import { TriggerDraft, type Triggers, type Writer } from "./triggers/draft.ts";
 import {
@@ -44,8 +46,8 @@ export interface Tables {
   /** Those of all runs that may write, and have not ended. */
   readonly holders: Set<RowObjects>;
   readonly holds: (object: object) => boolean;
-  /** Freezes these objects, but for those that a run still holds (TB6). */
-  letGo(objects: Iterable<object>): void;
+  /** Has later changes of these objects refused, but for those that a run still holds (TB6). */
+  letGo(home: RowHome, contents: Contents): void;
   readonly triggers: Triggers;
   readonly upkeep: {
     readonly isDue: boolean;
@@ -176,6 +178,16 @@ export class TableDraft {
   writtenTo(name: string): Written {
     if (!this.#written.has(name)) this.#written.set(name, new Written(1));
     return this.#written.get(name)!;
+  }
+
+  /** Whether the run has written the row, or holds the object as a part of it. */
+  stores({ name, key }: RowHome, object: object): boolean {
+    const written = this.#written.get(name);
+    return (
+      written?.isCleared === true ||
+      written?.rows.has(key) === true ||
+      this.#objects?.holdsIn(name, key, object) === true
+    );
   }
 
   /** The number for the next key of `add`. */

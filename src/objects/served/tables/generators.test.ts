@@ -82,13 +82,13 @@ describe("a generator", () => {
         while (page.length > 0) page = await posts.first(200, { after: page.at(-1)!.key });
         (score as Date).setTime(1);
       });
-      await expect(scan).rejects.toThrow("Kvorum freezes");
+      await expect(scan).rejects.toThrow("would be lost");
     }),
   );
 
   test.each<[string, (own: Post, read: Post) => unknown]>([
-    ["Kvorum freezes", (own) => (own.text = "late")],
-    ["A write to a typed array", (_, { image }) => image!.fill(1)],
+    ['"own" of posts would be lost', (own) => (own.text = "late")],
+    ['"bytes" of posts would be lost', (_, { image }) => image!.fill(1)],
   ])("fails if it changes its own objects or bytes after it has let them go: %s", (message, change) =>
     play(async ({ db, write }) => {
       await write((posts) => posts.set("bytes", { image: Uint8Array.of(0) }));

@@ -2,7 +2,7 @@
 import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import { isObject } from "../../state/originals/relinking.ts";
 import { partOf } from "../../state/parts/part.ts";
-import { type Contents, contentsOf, hasChanged } from "./contents.ts";
+import { type Contents, contentsOf, hasChanged } from "../../state/originals/contents.ts";
 
 /** What a generator keeps of each table, besides the rows of its largest read. Each of its commits compares them. */
 const KEPT_ROWS = 1_000;
@@ -27,6 +27,11 @@ interface HeldTable {
   length: number;
 }
 
+function isInFields(object: object): boolean {
+  const part = partOf(object);
+  return part !== undefined && !part.tracker.hasRemoved(part);
+}
+
 export class HeldRows {
   largestRead = 0;
   readonly #tables = new Map<string, HeldTable>();
@@ -47,6 +52,10 @@ export class HeldRows {
 
   has(object: object): boolean {
     return this.#homes.has(object);
+  }
+
+  hasIn(name: string, key: string, object: object): boolean {
+    return this.#homes.get(object)?.has(this.get(name, key)!) === true;
   }
 
   hold(row: HeldRow): HeldRow {
@@ -79,7 +88,7 @@ export class HeldRows {
     const doubtful: Contents[] = [];
     if (isAdded)
       contentsOf(value, (object) => {
-        if (!this.has(object) && partOf(object) === undefined) return false;
+        if (!this.has(object) && !isInFields(object)) return partOf(object) !== undefined;
         this.#noteRefill(name, object);
         doubtful.push(contentsOf(object));
         return true;

@@ -334,7 +334,7 @@ test("calls that share and keep rows do as with a map, or throw and change nothi
         const [real, old, before, expected] = [kept, self.kept, shown(self.kept), []];
         const seen = await (actor === "reader" ? call.read(block) : call.write(block, false)).catch(
           (error: Error) => {
-            outcomes.add(/Kvorum freezes|plainCopy/.exec(error.message)?.[0] ?? error.message);
+            outcomes.add(/would be lost|plainCopy/.exec(error.message)?.[0] ?? error.message);
           },
         );
         if (seen !== undefined) {
@@ -353,7 +353,7 @@ test("calls that share and keep rows do as with a map, or throw and change nothi
         expect({ block, seen: await call.read(LIST) }).toEqual({ block, seen: listed });
       }
     }
-    expect(outcomes).toEqual(new Set(["Kvorum freezes", "plainCopy"]));
+    expect(outcomes).toEqual(new Set(["would be lost", "plainCopy"]));
   });
 });
 

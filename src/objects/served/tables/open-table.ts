@@ -12,7 +12,8 @@ import { PAGER, type Positions } from "../../classes/page.ts";
 import type { Table, TableEntry, TableRange, TableRows } from "../../classes/table.ts";
 import { currentScope } from "../../state/calls/scope.ts";
 import { unwatched } from "../../state/determinism/watch.ts";
-import { objectsIn } from "../../state/originals/frozen.ts";
+import { contentsOf } from "../../state/originals/contents.ts";
+import { uncompared } from "../../state/originals/released.ts";
 import { refusal } from "../../state/errors.ts";
 import { reportErasedWrite } from "../../state/calls/warnings.ts";
 import { addedKey, decodeRow, named, type Text } from "./catalog.ts";
@@ -304,7 +305,7 @@ export class OpenTable implements Table<unknown> {
     read: (source: Source) => Promise<Found>,
     finish: (found: Found, source: Source) => R,
   ): Promise<R> {
-    return unwatched(() => this.#readUnwatched(index, read, finish));
+    return unwatched(() => uncompared(() => this.#readUnwatched(index, read, finish)));
   }
 
   async #readUnwatched<Found, R>(
@@ -373,12 +374,12 @@ export class OpenTable implements Table<unknown> {
     const { backend, declared } = draft.tables;
     const copy = (text: Text): unknown =>
       text === null ? undefined : decodeRow(backend, declared.get(name)!, text);
-    const frozen = (row: unknown): unknown => {
-      draft.tables.letGo(objectsIn(row));
+    const released = (key: string, row: unknown): unknown => {
+      draft.tables.letGo({ name, key, isOwn: true }, contentsOf(row));
       return row;
     };
     if (draft.run.isReadOnly || this.#computed !== null || draft.run.hasEnded)
-      return found.map(({ key, value }) => ({ key, value: frozen(copy(value)) }));
+      return found.map(({ key, value }) => ({ key, value: released(key, copy(value)) }));
     const [{ objects }, written, since] = [draft, draft.writtenTo(name), this.#writtenSince(source)];
     objects.beforeRead(found.length);
     return found.map(({ key, value }) => {
@@ -386,7 +387,7 @@ export class OpenTable implements Table<unknown> {
       objects.onRead(name, key, text === null && value !== null);
       if (text === null) return { key, value: copy(value) };
       const row = objects.lend(name, key, text, written, this.#ownCount === undefined);
-      return { key, value: this.#givesCopies ? frozen(objects.copy(row)) : row };
+      return { key, value: this.#givesCopies ? released(key, objects.copy(row)) : row };
     });
   }
 

@@ -13,7 +13,8 @@ import { isObject } from "../../state/originals/relinking.ts";
 import { partOf } from "../../state/parts/part.ts";
 import type { Backend } from "../base/backend.ts";
 import { decodeRow, encodeRow, type Text } from "./catalog.ts";
-import { type Contents, contentsOf, hasChanged, restore } from "./contents.ts";
+import { type Contents, contentsOf, hasChanged, restore } from "../../state/originals/contents.ts";
+import type { RowHome } from "../../state/originals/released.ts";
 import { type HeldRow, HeldRows } from "./held-rows.ts";
 import { badRequest } from "./order.ts";
 import { rowClasses } from "./row-classes.ts";
@@ -28,12 +29,10 @@ interface Tables {
   readonly generators: Set<RowObjects>;
   readonly holders: Set<RowObjects>;
   holds(object: object): boolean;
-  letGo(objects: Iterable<object>): void;
+  letGo(home: RowHome, contents: Contents): void;
 }
 
 const hasWritten = ({ rows, isCleared }: Written, key: string): boolean => isCleared || rows.has(key);
-
-const objectsOf = (contents: Contents): object[] => contents.map(({ object }) => object);
 
 export class RowObjects {
   /** A method that failed has taken back a row that this generator holds, and with it any change of the generator. */
@@ -49,7 +48,7 @@ export class RowObjects {
   #recent: Map<string, Map<string, boolean>> | null = null;
   #isRunning = (): boolean => false;
   /** What triggers have got or replaced. It stands for no row, although nothing in the program's code shows that. */
-  #detached: Contents[] = [];
+  #detached: [RowHome, Contents][] = [];
 
   constructor(tables: Tables) {
     this.#tables = tables;
@@ -72,21 +71,26 @@ export class RowObjects {
   /** A method has ended, or a generator has committed. */
   onCallEnded(): void {
     if (this.#recent === null) this.leave();
-    for (const contents of this.#detached.splice(0)) this.#tables.letGo(objectsOf(contents));
+    for (const [home, contents] of this.#detached.splice(0)) this.#tables.letGo(home, contents);
   }
 
   holds(object: object): boolean {
     return this.#held.has(object);
   }
 
-  detach(contents: Contents): void {
-    this.#detached.push(contents);
+  holdsIn(name: string, key: string, object: object): boolean {
+    return this.#held.hasIn(name, key, object);
   }
 
-  #letGo(rows: readonly HeldRow[]): void {
+  detach(name: string, key: string, contents: Contents): void {
+    this.#detached.push([{ name, key, isOwn: false }, contents]);
+  }
+
+  /** With `goesOn`, their generator may still mean to change them. */
+  #letGo(rows: readonly HeldRow[], goesOn = false): void {
     // Another holder of a row may not yet have noted all that is in it.
-    for (const { value, contents } of rows)
-      if (!this.#tables.holds(value)) this.#tables.letGo(objectsOf(contents));
+    for (const { name, key, value, contents, isRead } of rows)
+      if (!this.#tables.holds(value)) this.#tables.letGo({ name, key, isOwn: isRead || goesOn }, contents);
   }
 
   get hasChanges(): boolean {
@@ -151,7 +155,7 @@ export class RowObjects {
   onReplacedByTrigger(name: string, key: string): void {
     for (const holder of this.#tables.holders) {
       const row = holder.#held.get(name, key);
-      if (row !== undefined) this.detach(contentsOf(row.value));
+      if (row !== undefined) this.detach(name, key, contentsOf(row.value));
     }
   }
 
@@ -176,7 +180,7 @@ export class RowObjects {
         encodeRow(this.#tables.backend, name, value),
       );
       const contents = contentsOf(value);
-      const kept = row.doubtful && new Set(objectsOf(contents));
+      const kept = row.doubtful && new Set(contents.map(({ object }) => object));
       const doubtful = row.doubtful?.filter(({ object }) => kept!.has(object));
       if (text !== row.text && doubtful !== undefined && hasChanged(doubtful))
         throw badRequest(
@@ -263,6 +267,6 @@ export class RowObjects {
   }
 
   #trim(): void {
-    if (this.#recent !== null) this.#letGo(this.#held.trim());
+    if (this.#recent !== null) this.#letGo(this.#held.trim(), true);
   }
 }

@@ -227,7 +227,7 @@ test.each(["new", "stored"])("a generator fails if it changes a %s row that a tr
         if (storesAgain) rows.set("a", { number: row.number - 1 });
         else row.number--;
       };
-    await expect(stream(change(false))).rejects.toThrow("Kvorum freezes");
+    await expect(stream(change(false))).rejects.toThrow("would be lost");
     await stream(change(true));
     expect((await call.read()).numbers).toEqual({ a: 3 });
   })(),

@@ -146,10 +146,12 @@ export class Snapshot {
         throw new KvorumError("incompatible", `No server that is up has the method ${method}().`);
       const tree = await withinAsync(scope, async () => {
         const instance = proxies.proxyOf(this.#graph.root.proxy) as object;
-        const begun = new BuiltInsWatch().around(() => view(instance, definition));
+        const begun = new BuiltInsWatch().around(() =>
+          this.#graph.watching(scope, () => view(instance, definition)),
+        );
         const copied = copy(await (isThenable(begun) ? this.#inTime(method, run, begun) : begun));
         proxies.checkUnchanged();
-        if (!this.#graph.isOpen) scope.failure ??= this.#graph.auditIdle();
+        scope.failure ??= this.#graph.auditReader(scope);
         return copied;
       });
       // The view may have caught it.

@@ -2,7 +2,6 @@
 import { inCleanContext } from "../../../client/process/contexts.ts";
 import { guardProcess } from "../../../client/process/unhandled.ts";
 import { logError } from "../../../client/user-code.ts";
-import { isFrozenWrite } from "../errors.ts";
 import { asyncStorage, isInMethodBody, type Report, scopes } from "./scope.ts";
 
 export const logFailure: Report = (what, error) => logError(`kvorum: ${what} failed:`, error);
@@ -11,24 +10,13 @@ export const logFailure: Report = (what, error) => logError(`kvorum: ${what} fai
 export function containRejections(): ReturnType<typeof guardProcess> {
   const storage = asyncStorage();
   scopes().containsRejections = true;
-  return guardProcess(
-    storage.getStore.bind(storage),
-    (owner, reason) => {
-      const [code, report = logFailure] =
-        "context" in owner
-          ? [owner.method === undefined ? "a method" : `${owner.method}()`, owner.context.report]
-          : [owner.code, owner.report];
-      report(`A promise that ${code} did not await`, reason, "context" in owner ? owner.method : undefined);
-    },
-    (owner, thrown) => {
-      if (!("context" in owner) || !isFrozenWrite(thrown)) return undefined;
-      return () => {
-        (owner.context.report ?? logFailure)("A callback", thrown, owner.method);
-        // The method may be waiting for the code that the error has ended.
-        if (!owner.ended) owner.abort?.(thrown as TypeError);
-      };
-    },
-  );
+  return guardProcess(storage.getStore.bind(storage), (owner, reason) => {
+    const [code, report = logFailure] =
+      "context" in owner
+        ? [owner.method === undefined ? "a method" : `${owner.method}()`, owner.context.report]
+        : [owner.code, owner.report];
+    report(`A promise that ${code} did not await`, reason, "context" in owner ? owner.method : undefined);
+  });
 }
 
 /** Runs users' code other than a served method, whose scope does the same. `code` names it, as in "a view". */

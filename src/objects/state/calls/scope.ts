@@ -23,6 +23,8 @@ export interface Scope {
     readonly report?: Report;
     /** Whether a run still holds the object as a row, or a part of one. */
     readonly holdsAsRow?: ((object: object) => boolean) | undefined;
+    /** Whether the run stores this row again, or removes it, so that a change of its object is not lost. */
+    storesRow?(row: { readonly name: string; readonly key: string }, object: object): boolean;
     onBroken?(error: unknown): void;
   };
   ended: boolean;

@@ -6,6 +6,7 @@ type Reporter = Pick<WrittenState, "report">;
 
 const erasing = new WeakSet<Reporter>();
 const caching = new WeakSet<Reporter>();
+const changing = new WeakSet<Reporter>();
 const computing = new WeakSet<Reporter>();
 
 function reportOnce(reported: WeakSet<Reporter>, layout: Reporter, problem: string, hint: string): void {
@@ -25,6 +26,17 @@ export function reportErasedWrite(layout: Reporter, method: string | undefined):
 export function reportNotKept(layout: Reporter, method: string, what: string): void {
   const problem = `The computed method ${method}() runs at each call, because it uses ${what}.`;
   reportOnce(computing, layout, problem, "Pass what it needs as strings, numbers or booleans.");
+}
+
+/** Not refused, since no call is known to have made it. */
+export function reportLateChange(layout: Reporter, what: string): void {
+  const problem = `An object that stood for ${what} was changed after its call had ended, which stores nothing.`;
+  reportOnce(
+    changing,
+    layout,
+    problem,
+    "Await what a method starts, and look the object up in the call that changes it.",
+  );
 }
 
 /** Not taken back, since the field may as well hold waiters, a buffer, or data from outside. */

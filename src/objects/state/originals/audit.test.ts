@@ -40,12 +40,13 @@ const nativeSet = (map: Map<string, number>, key: string): unknown => Map.protot
 afterEach(() => void vi.unstubAllEnvs());
 
 test("in production, comparing large typed arrays is spread over calls, and still finds a write", () => {
-  const [call, bytes] = [board({ guard: false }), new Uint8Array(2 ** 18)];
-  call((self) => (self.bytes = bytes));
-  call(() => undefined);
+  const call = board({ guard: false });
+  let bytes!: Uint8Array;
+  call((self) => (self.bytes = new Uint8Array(2 ** 18)));
+  call((self) => void (bytes = self.bytes));
   const errors = Array.from({ length: 12 }, (_, at) => call(() => at === 0 && bytes.fill(1)));
   expect(errors.filter((error) => error !== null)).toEqual([
-    expect.stringContaining("typed array would be lost"),
+    expect.stringContaining("this.bytes would be lost"),
   ]);
   expect(errors[0]).toBeNull();
 });
@@ -122,9 +123,7 @@ test("both kinds of class refuse a write to an original, and that harms neither 
     const copy = await db.copies.open("table");
     for (const { call } of [db.owned.get("table"), copy]) {
       await call.add();
-      await expect(call.win()).rejects.toThrow(
-        call === copy.call ? "this.users.0.score would be lost" : "Kvorum freezes",
-      );
+      await expect(call.win()).rejects.toThrow(/this.users.0(.score)? would be lost/);
       await call.count();
     }
     const other = await (await connect()).copies.open("table");

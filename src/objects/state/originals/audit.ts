@@ -1,6 +1,6 @@
 /**
- * Finds the writes that neither a proxy nor freezing can refuse, by comparing after each call. In production it has only
- * typed arrays, and compares them as often as a fixed cost for each call allows. In development, tests and simulations
+ * Finds the writes that go past a proxy, by comparing after each call. In production it has only the typed arrays of a
+ * served state, and compares them as often as a fixed cost for each call allows. In development, tests and simulations
  * it is *thorough*: it also has the other mirrors, and the originals of a replicated state, and compares all each time.
  */
 import { isSame } from "../../../core/algorithms/field-watch.ts";
@@ -11,7 +11,7 @@ import { refusal } from "../errors.ts";
 import { isWritten, type Mirrors, resetMirror } from "../parts/mirrors.ts";
 import { type Members, type Part, partOf, putMember, replaceElements } from "../parts/part.ts";
 import { pathTo } from "../patches/walks.ts";
-import { bytesIn, sameMemory } from "../values/binary.ts";
+import { bytesIn } from "../values/binary.ts";
 import type { Path } from "../values/storable.ts";
 import type { Copies } from "./relinking.ts";
 import { contentsOf } from "./transient.ts";
@@ -22,10 +22,6 @@ const THROUGH_ORIGINAL =
   "through the object of which the state has stored a copy. Reach it through this, or store a copy if that object is meant to change";
 const THROUGH_MIRROR =
   "past its own methods, or through a reference from outside the call. Reach it through this in each call, and call its methods directly";
-
-const CHANGED_BYTES =
-  "A write to a typed array would be lost. It was made in this call or before it, to a row in read-only code, or to an " +
-  "array that an earlier call has stored or read. Look it up through this in the call that changes it, or change a copy.";
 
 /** What each call compares on average in production, where an array counts as `BYTES_PER_ARRAY` more than its length. */
 const BYTES_PER_CALL = 64 * 1024;
@@ -54,10 +50,6 @@ export class Audit {
   #kept = 0;
   #found: { readonly part: Part; readonly step: Path; readonly how: string } | null = null;
 
-  /** The typed arrays that runs have let go, with their bytes. Held weakly, since most are never used again. */
-  readonly #bytes = new WeakMap<ArrayBufferView, Uint8Array>();
-  #arrays: WeakRef<ArrayBufferView>[] = [];
-  #hasChangedBytes = false;
   /** What comparing all costs, and what calls have saved up for that. */
   #cost = 0;
   #credit = 0;
@@ -72,15 +64,6 @@ export class Audit {
     if (part.raw === part.proxy) part.raw = part.copy().raw;
     this.#mirrors.add(part);
     if (part.kind === "bytes") this.#cost += costOf(part.raw as Uint8Array);
-  }
-
-  addBytes(array: ArrayBufferView): void {
-    // Storing it again does not excuse a change, which the place that had it first would miss.
-    if (this.#bytes.has(array)) return;
-    this.#bytes.set(array, bytesIn(array).slice());
-    this.#arrays.push(new WeakRef(array));
-    this.#cost += costOf(array);
-    this.#credit += costOf(array);
   }
 
   addOriginals(copies: Copies | undefined): void {
@@ -145,17 +128,6 @@ export class Audit {
         this.compareMirror(part);
     }
     for (const [mirrors, hasEnded] of this.#aborted) if (hasEnded) this.#aborted.delete(mirrors);
-    this.#arrays = this.#arrays.filter((ref) => this.#compareBytes(ref.deref()));
-  }
-
-  /** Returns whether the array is still to be watched. */
-  #compareBytes(array: ArrayBufferView | undefined): boolean {
-    // An empty one may have been transferred.
-    if (array === undefined || array.byteLength === 0) return false;
-    this.#cost += costOf(array);
-    if (sameMemory(bytesIn(array), this.#bytes.get(array)!)) return true;
-    this.#bytes.set(array, bytesIn(array).slice());
-    return (this.#hasChangedBytes = true);
   }
 
   /** A call may change an original that it stores anew, as one of its `copies`. */
@@ -172,11 +144,9 @@ export class Audit {
 
   /** The refusal for the first write that was found since the last time. */
   takeRefusal(root: Part): KvorumError | undefined {
-    const [found, hasChangedBytes] = [this.#found, this.#hasChangedBytes];
-    [this.#found, this.#hasChangedBytes] = [null, false];
-    if (found === null)
-      return hasChangedBytes ? refusal(new KvorumError("bad-request", CHANGED_BYTES)) : undefined;
-    const { part, step, how } = found;
+    if (this.#found === null) return undefined;
+    const { part, step, how } = this.#found;
+    this.#found = null;
     const path = ["this", ...pathTo(root, part), ...step].map(String).join(".");
     const problem = `A write to ${path} would be lost. It was made in this call or since the last, ${how}.`;
     // Other copies skip a call only if its caller's guard has refused it with this code.

@@ -56,6 +56,20 @@ export function markAllShared(fields: object): void {
   }
 }
 
+/** Bounds the search of a dependency, which may lead to much of the process. */
+const MAX_REACHED = 100_000;
+
+export function isReachable(object: object, roots: readonly unknown[]): boolean {
+  const found = new Set(roots.filter(isObject));
+  for (const holder of found) {
+    if (found.has(object) || found.size > MAX_REACHED) break;
+    // Not into a state, whose caches belong to no dependency.
+    for (const [, value] of entriesOf(holder))
+      if (isObject(value) && partOf(value) === undefined) found.add(value);
+  }
+  return found.has(object);
+}
+
 const isTransparent = (value: object): boolean =>
   Array.isArray(value) || value instanceof Set || value instanceof Date || isMapLike(value) || isPlain(value);
 
@@ -120,8 +134,6 @@ function replaceIn(
     if (isObject(key) && replacement(key) !== key) changesKeys = true;
     if (isObject(value) && replacement(value) !== value) changed.push([key, replacement(value)]);
   }
-  // Such as a collection in a cached row, whose methods would throw.
-  if (Object.hasOwn(holder, "delete") && Object.isFrozen(holder)) return changesKeys || changed.length > 0;
   if (changesKeys) {
     // Filled anew, to keep the order.
     const all = [...entriesOf(holder)];

@@ -3,7 +3,7 @@
  * helper in such a field would be left with the original, and writes through it would be lost.
  *
  * References that can be seen are pointed at the copy. Where one may be hidden, as in a closure, a bounded
- * number of the originals that are not frozen is compared around each call, which fails if it has changed one.
+ * number of originals is compared around each call, which fails if it has changed one.
  */
 import { type FieldUsage, FieldWatch, isSame } from "../../../core/algorithms/field-watch.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -71,7 +71,7 @@ export class TransientLinks {
 
   #contents(): Contents[] {
     return this.#watched
-      .filter(([kept, part]) => part.references > 0 && kept !== part.proxy && Object.isExtensible(kept))
+      .filter(([kept, part]) => part.references > 0 && kept !== part.proxy)
       .map(([original]) => [original, contentsOf(original)]);
   }
 

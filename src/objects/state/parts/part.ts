@@ -22,6 +22,7 @@ export interface Tracker {
   onUse(part: Part, key: unknown): void;
   /** Whether the running code may write to the part. If not, it throws, or has the write dropped. */
   allowsWrite(part: Part): boolean;
+  hasRemoved(part: Part): boolean;
   beforeChange(part: Part): void;
   /** Performs the change, and logs it. */
   record(change: Change): void;

@@ -29,9 +29,9 @@ export class PinnedProxies {
   readonly #handler: ProxyHandler<object>;
 
   /** Those that have made `instance`. Null unless it is a pinned proxy of `root`. */
-  static of(instance: unknown, root: Part | undefined): PinnedProxies | null {
+  static of(instance: unknown, root: Part): PinnedProxies | null {
     const maker = (instance as { [MAKER]?: PinnedProxies } | undefined)?.[MAKER];
-    return maker !== undefined && root !== undefined && maker.#proxies.get(root) === instance ? maker : null;
+    return maker !== undefined && maker.#proxies.get(root) === instance ? maker : null;
   }
 
   /** `reads` collects what is read. */
@@ -91,10 +91,6 @@ export class PinnedProxies {
       if (undeclared !== undefined) undeclaredNames.set(proxy, undeclared);
     }
     return proxy;
-  }
-
-  has(proxy: object): boolean {
-    return this.#originals.has(proxy);
   }
 
   /** Throws if the method has written to a date or a typed array, which are plain copies. */

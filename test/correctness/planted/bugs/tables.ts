@@ -61,7 +61,7 @@ export const TABLE_BUGS: readonly PlantedBug[] = [
   {
     name: "nested-change-is-lost",
     breaks: "A change inside a member of a row is not stored.",
-    file: "tables/contents.ts",
+    file: "originals/contents.ts",
     find: `return contents.some(differs);`,
     replace: `return contents.slice(0, 1).some(differs);`,
     scenarios: ["object-tables"],

@@ -4,6 +4,8 @@ import { tablesIn, type TableDeclaration } from "../../../classes/table.ts";
 import type { Backend } from "../../base/backend.ts";
 import type { Fields } from "../../base/fields.ts";
 import type { LoadedState } from "../../storage/loaded-state.ts";
+import type { Contents } from "../../../state/originals/contents.ts";
+import type { RowHome } from "../../../state/originals/released.ts";
 import type { Triggers } from "../../tables/triggers/draft.ts";
 import { eraseTables } from "../../tables/triggers/erased-state.ts";
 import { copyOf } from "../../tables/catalog.ts";
@@ -70,8 +72,9 @@ export class ObjectTables {
     return false;
   };
 
-  letGo(objects: Iterable<object>): void {
-    this.#loaded.state.graph.letGo(objects, this.holds);
+  letGo(home: RowHome, contents: Contents): void {
+    const { released } = this.#loaded.state.graph;
+    for (const { object } of contents) if (!this.holds(object)) released!.add(object, home);
   }
 
   /** Notes in `fields` what a run has written. If that is refused, it throws, and has changed nothing. */

@@ -11,7 +11,7 @@ import type { TableDeclaration } from "../../../classes/table.ts";
 import type { Identity } from "../../../state/calls/call-context.ts";
 import type { Backend } from "../../base/backend.ts";
 import { copyOf, createTable, decodeRow, dropTables, named, nextAfter, type Text } from "../catalog.ts";
-import { type Contents, contentsOf, hasChanged } from "../contents.ts";
+import { type Contents, contentsOf, hasChanged } from "../../../state/originals/contents.ts";
 import { badRequest } from "../order.ts";
 import type { Revision, Revisions, RowWrite } from "../revisions.ts";
 import type { Written } from "../written.ts";
@@ -74,7 +74,7 @@ interface Draft {
     readonly revisions: Revisions;
     readonly triggers: Triggers;
   };
-  readonly objects: { detach(contents: Contents): void };
+  readonly objects: { detach(name: string, key: string, contents: Contents): void };
   writtenTo(name: string): Written;
   put(name: string, key: string, row: unknown, how: "set"): void;
   catchUp(): boolean;
@@ -291,7 +291,7 @@ export class TriggerDraft {
       before === null ? undefined : versionOfRow(before),
     ];
     const contents = contentsOf(rows[0]);
-    this.#draft.objects.detach(contents);
+    this.#draft.objects.detach(name, key, contents);
     if (writer !== undefined && writer !== run)
       [run.caller, run.onBehalfOf] = [writer.caller, writer.onBehalfOf];
     this.hasRun = true;

@@ -4,13 +4,12 @@
  * their strings.
  */
 import { richKindOf } from "../../../client/schema/canonical-json.ts";
-import { sameBytes } from "../../../core/bytes.ts";
-import { isObject } from "../../state/originals/relinking.ts";
-import { type Members, partOf } from "../../state/parts/part.ts";
-import { bytesIn } from "../../state/values/binary.ts";
-import type { Kind } from "../../state/values/storable.ts";
+import { isObject } from "./relinking.ts";
+import { type Members, partOf } from "../parts/part.ts";
+import { bytesIn, sameMemory } from "../values/binary.ts";
+import type { Kind } from "../values/storable.ts";
 
-interface Noted {
+export interface Noted {
   readonly object: object;
   readonly kind: Kind;
   /** For a part of the fields, this is not its proxy, which would count a comparison as a use by the running call. */
@@ -19,6 +18,9 @@ interface Noted {
 }
 
 export type Contents = readonly Noted[];
+
+/** Taken beforehand, so that a comparison does not count as a computed method's use of the date. */
+const { getTime } = Date.prototype;
 
 function kindOf(object: object): Kind {
   if (Array.isArray(object)) return "array";
@@ -31,11 +33,17 @@ function slotsOf(source: object, kind: Kind): unknown[] {
   if (kind === "array") return [...(source as unknown[])];
   if (kind === "set") return [...Set.prototype.values.call(source)];
   if (kind === "map") return [...Map.prototype.entries.call(source)].flat();
-  if (kind === "date") return [Number(source)];
-  if (kind === "bytes") return [Uint8Array.from(bytesIn(source as ArrayBufferView))];
+  if (kind === "date") return [getTime.call(source)];
+  if (kind === "bytes") return [bytesIn(source as ArrayBufferView).slice()];
   const slots: unknown[] = [];
   for (const key of Object.keys(source)) slots.push(key, (source as Members)[key]);
   return slots;
+}
+
+export function noteOf(object: object): Noted {
+  const kind = kindOf(object);
+  const source = kind === "object" || kind === "array" ? (partOf(object)?.raw ?? object) : object;
+  return { object, kind, source, slots: slotsOf(source, kind) };
 }
 
 /**
@@ -44,16 +52,14 @@ function slotsOf(source: object, kind: Kind): unknown[] {
  */
 export function contentsOf(value: unknown, skips?: (object: object) => boolean, all: Noted[] = []): Contents {
   if (!isObject(value) || skips?.(value) === true) return all;
-  const kind = kindOf(value);
-  const source = kind === "object" || kind === "array" ? (partOf(value)?.raw ?? value) : value;
-  const slots = slotsOf(source, kind);
-  all.push({ object: value, kind, source, slots });
-  if (kind !== "bytes") for (const slot of slots) contentsOf(slot, skips, all);
+  const noted = noteOf(value);
+  all.push(noted);
+  if (noted.kind !== "bytes") for (const slot of noted.slots) contentsOf(slot, skips, all);
   return all;
 }
 
 function differs({ kind, source, slots }: Noted): boolean {
-  if (kind === "bytes") return !sameBytes(bytesIn(source as ArrayBufferView), slots[0] as Uint8Array);
+  if (kind === "bytes") return !sameMemory(bytesIn(source as ArrayBufferView), slots[0] as Uint8Array);
   // A property of a collection, which `encodeRow` then refuses.
   if ((kind === "map" || kind === "set") && Object.keys(source).length > 0) return true;
   let at = 0;
