@@ -39,6 +39,8 @@ const MAX_OBJECTS = 20_000;
 const CREDIT_PER_MS = 50;
 const MAX_CREDIT = 400_000;
 const COST_OF_WATCH = 40;
+/** With the work of the garbage collector. */
+const COST_OF_ENTRY = 15;
 const COST_OF_CALLBACK = 2;
 const CALLBACKS_PER_CHARGE = 256;
 
@@ -55,14 +57,20 @@ class Budget {
   /** Half is kept back, so that a call that is watched can be watched to its end. */
   admits(): boolean {
     if (this.isSuspect) this.#credit = MAX_CREDIT;
-    return this.spend(0) && 2 * this.#credit >= MAX_CREDIT;
+    return this.#has(MAX_CREDIT / 2);
   }
 
   /** Returns whether anything is left. */
   spend(cost: number): boolean {
+    this.#credit -= cost;
+    return this.#has(1);
+  }
+
+  #has(credit: number): boolean {
+    if (this.#credit >= credit) return true;
     const [before, at] = [this.#at, (this.#at = now())];
-    this.#credit = Math.min(MAX_CREDIT, this.#credit + Math.max(0, at - before) * CREDIT_PER_MS) - cost;
-    return this.#credit > 0;
+    this.#credit = Math.min(MAX_CREDIT, this.#credit + Math.max(0, at - before) * CREDIT_PER_MS);
+    return this.#credit >= credit;
   }
 }
 
@@ -72,7 +80,9 @@ interface Watch {
   readonly budget: Budget;
 }
 
+/** By method. That of `NOTING` is for taking objects in, whichever method has released them. */
 const budgets = new WeakMap<Class, Map<string | undefined, Budget>>();
+const NOTING = "\0";
 /** Each lives as long as its object. Most are never used again. */
 const entries = new WeakMap<object, Entry>();
 let callbacks = 0;
@@ -117,9 +127,12 @@ export class Released {
   add(object: object, home: Entry["home"]): void {
     // A proxy sees its writes itself, and would count a comparison as a use.
     if (partOf(object) !== undefined || isProxy(object)) return;
-    const [known, noted] = [entries.get(object), noteOf(object)];
-    if (known?.owner === this) return void Object.assign(known, { home, noted });
-    const entry = { home, noted, owner: this };
+    const known = entries.get(object);
+    if (known?.owner === this) return void Object.assign(known, { home, noted: noteOf(object) });
+    const budget = getOrInsert(this.#budgets, NOTING, newBudget);
+    if (!budget.admits()) return;
+    budget.spend(COST_OF_ENTRY);
+    const entry = { home, noted: noteOf(object), owner: this };
     entries.set(object, entry);
     if (this.#refs.push(new WeakRef(entry)) === 2 * MAX_OBJECTS)
       this.#refs = this.#refs.filter((ref) => ref.deref() !== undefined).slice(-MAX_OBJECTS);
@@ -176,7 +189,7 @@ export class Released {
     // Or the call would find nothing to change when it is repeated, and succeed.
     for (const [entry, before] of lost)
       if (before !== null && Object.isExtensible(before.object)) restore([(entry.noted = before)]);
-    getOrInsert(this.#budgets, scope.method, newBudget).isSuspect = true;
+    for (const key of [scope.method, NOTING]) getOrInsert(this.#budgets, key, newBudget).isSuspect = true;
     const problem =
       `A write to ${this.#nameOf(lost[0]![0])} would be lost. It was made in read-only code, ` +
       "or to an object that an earlier call has stored or read, or that a generator has let go.";
