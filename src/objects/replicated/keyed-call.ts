@@ -1,5 +1,4 @@
 import type { Identity } from "../../api/objects/effects.ts";
-import { isFinal } from "../state/errors.ts";
 import type { Outcome } from "./errors.ts";
 
 /**
@@ -13,6 +12,6 @@ export async function withKey<Answer extends { readonly outcome: Outcome }>(
   for (let retry = 0; ; retry++) {
     const answer = await call(["key", retry === 0 ? key : `${key}\0${retry}`, 1, 0, 0]);
     const { outcome } = answer;
-    if (typeof outcome === "string" || outcome.stored !== true || isFinal(outcome)) return answer;
+    if (typeof outcome === "string" || outcome.stored !== true || outcome.mayPass !== true) return answer;
   }
 }

@@ -16,6 +16,8 @@ export interface ErrorRecord {
   readonly stored?: true;
   /** Marks the failure of a timer or a message after direct writes, which a retry would make again. */
   readonly hasWritten?: true;
+  /** Lets a call of a replicated object run again under its idempotency key. Errors that earlier releases have stored stay final. */
+  readonly mayPass?: true;
   readonly issues?: readonly ValueIssue[];
 }
 

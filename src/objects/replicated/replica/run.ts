@@ -67,12 +67,13 @@ const BRIEF_LENGTH = 40;
 function briefly(outcome: Outcome | null): Outcome | null {
   if (outcome === null) return null;
   if (typeof outcome === "string") return outcome.length <= BRIEF_LENGTH ? outcome : null;
-  const { name, message, code, refused } = outcome;
+  const { name, message, code, refused, mayPass } = outcome;
   return {
     name,
     message: message.slice(0, BRIEF_LENGTH),
     ...(code !== undefined && { code }),
     ...(refused && { refused }),
+    ...(mayPass && { mayPass }),
   };
 }
 

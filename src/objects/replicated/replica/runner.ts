@@ -9,7 +9,7 @@ import { ignoredIn } from "../../classes/releases/dropped-inputs.ts";
 import { withOldRules } from "../../state/values/old-data/old-calls.ts";
 import type { CallContext } from "../../state/calls/call-context.ts";
 import { withTraps } from "../../state/determinism/guard.ts";
-import { recordOf } from "../../state/errors.ts";
+import { isFinal, recordOf } from "../../state/errors.ts";
 import { UNDEFINED_TEXT } from "../../state/values/storable.ts";
 import { type Outcome, refused } from "../errors.ts";
 import { identified, Replies } from "../storage/replies.ts";
@@ -170,7 +170,8 @@ export class EntryRunner<T extends object> {
     if (running.isForeign && !(has(method) && has(tag?.[2] || method))) return this.#unchanged(NOT_RUN, true);
     if (running.standsIn && !this.#understands(entry, at)) return this.#unchanged(NOT_UNDERSTOOD, true);
     const applied = this.#apply(entry, at, running);
-    const outcome = applied.ok ? applied.result : applied.error;
+    const mayPass = !applied.ok && isNew && call?.identity[0] === "key" && !isFinal(applied.error);
+    const outcome = applied.ok ? applied.result : mayPass ? { ...applied.error, mayPass } : applied.error;
     if (call !== null) reservations.push(replies.reserve(call, outcome));
     if (!applied.ok) {
       // Only the caller has the guard, and the other copies must not take its refusal for a divergence.

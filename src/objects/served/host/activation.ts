@@ -23,6 +23,8 @@ type ActivatedObject = WorkingObject &
 export class Activation {
   readonly object: ActivatedObject;
   readonly loaded: LoadedState;
+  /** The cluster's time. */
+  readonly loadedAt: number;
   isClosed = false;
   // Each part is null until it is needed, since a server may hold a million small objects.
   readonly tables: ObjectTables | null;
@@ -36,6 +38,7 @@ export class Activation {
   constructor(object: ActivatedObject, loaded: LoadedState) {
     this.object = object;
     this.loaded = loaded;
+    this.loadedAt = object.host.time();
     this.tables = ObjectTables.of(this, () => (this.triggers = new TriggerRunner(this)));
   }
 

@@ -369,6 +369,23 @@ test("a timer that a restore brings back makes its writes again", () =>
     },
   ));
 
+test("a message that a restore has taken back from its sender does not arrive", () =>
+  play(
+    (db, { send }) => send(db.unserved, "a").add(1),
+    async ({ db, sim }) => {
+      await db.orders.get("a").call.timer(600_000);
+      const { orders } = await sim.connect({ keyspaces: { orders: map({ codec: bytes() }) } });
+      const backup = await orders.getAll(servedKey("a"));
+      await db.orders.get("a").call.run();
+      await sim.sleep(600);
+      await orders.clear(servedKey("a"));
+      await orders.setMany(servedKey("a"), Object.fromEntries(backup));
+      await db.unserved.serve();
+      await sim.sleep(5000);
+      expect(await db.unserved.get("a").call.total()).toBe(0);
+    },
+  ));
+
 const debit: Script = (db) => db.accounts.get("a").call.add(1);
 const RETRIED: [string, boolean, Script][] = [
   ["a call", false, debit],

@@ -29,11 +29,15 @@ const MAX_DELAY_MS = 60_000;
 /** An object with messages or a backlog commits at each wake, so it is surveyed even without calls. */
 const SURVEY_EVERY_MS = 1000;
 
+/** A new channel may be so much older than the load of its receiver. An older one may stem from before a restore (SM7). */
+const MAX_STAMP_AGE_MS = 500;
+
 const NONE: readonly never[] = [];
 
 interface ScheduledActivation {
   readonly object: RunHost & { readonly host: ObjectHost; resume(): void };
   readonly loaded: LoadedState;
+  readonly loadedAt: number;
   readonly isClosed: boolean;
 }
 
@@ -266,7 +270,8 @@ export class ScheduleRunner implements SendingObject {
         inbox.release(body);
         return answerOf({ kind: "done" });
       }
-      const verdict = inbox.verdictOn(body, this.#loaded.replies.horizon);
+      const floor = Math.max(this.#loaded.replies.horizon, this.#activation.loadedAt - MAX_STAMP_AGE_MS);
+      const verdict = inbox.verdictOn(body, floor);
       if (verdict !== null) return answerOf(verdict);
       const cause = `message ${body.origin} ${body.sequence}`;
       const delay =

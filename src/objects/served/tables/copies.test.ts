@@ -162,7 +162,11 @@ test("the program may change its own objects that were stored, also while a meth
     const [read] = await Promise.all([call.read(), sleep(50).then(refresh)]);
     await call.raise();
     expect(read).toEqual([{ fee: 1 }, { price: { cents: 1 } }]);
-    expect([settings, prices.get("tea"), errors]).toEqual([{ fee: 3 }, { cents: 4 }, []]);
+    expect([settings, prices.get("tea")]).toEqual([{ fee: 3 }, { cents: 4 }]);
+    // A forgotten await looks the same, so only the dependency goes unreported.
+    expect(errors.map(String)).toEqual([
+      expect.stringContaining("this.terms was changed after its call had ended"),
+    ]);
   });
 });
 

@@ -116,6 +116,8 @@ export class Released {
   #refs: WeakRef<Entry>[] = [];
   /** What the code of each scope has changed, with the former contents if these may be put back. */
   #changes: WeakMap<Scope, Map<Entry, Noted | null>> | undefined;
+  /** Those of the methods that have run without a watch since the last comparison. */
+  #unwatched: Set<Budget> | undefined;
 
   constructor(layout: Class, root: Part) {
     this.#class = layout;
@@ -141,7 +143,10 @@ export class Released {
   /** Runs code of the class, and notes what it changes until its result has settled. */
   watching<R>(scope: Scope, body: () => R): R {
     const budget = getOrInsert(this.#budgets, scope.method, newBudget);
-    if (!budget.admits()) return uncompared(body);
+    if (!budget.admits()) {
+      (this.#unwatched ??= new Set()).add(budget);
+      return uncompared(body);
+    }
     budget.spend(COST_OF_WATCH);
     const watch = { released: this, scope, budget };
     const isFollowed = methods.begin(watch);
@@ -158,10 +163,17 @@ export class Released {
     }
   }
 
-  /** Accepts what other code has changed. Returns the cost. */
+  /** Accepts what other code has changed. That may be the rest of a method, or one that was not watched. Returns the cost. */
   refresh(): number {
+    const unwatched = this.#unwatched;
+    this.#unwatched = undefined;
     return this.#compare((entry) => {
-      if (isOwn(entry)) reportLateChange(this.#class, this.#nameOf(entry));
+      const { home, noted } = entry;
+      if (home instanceof Part && home.id !== 0 && home.references === 0) return true;
+      if (isOwn(entry) || !isReachable(noted.object, this.#class.dependencies)) {
+        reportLateChange(this.#class, this.#nameOf(entry));
+        for (const budget of unwatched ?? []) budget.isSuspect = true;
+      }
       return true;
     });
   }
