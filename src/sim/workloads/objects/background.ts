@@ -72,7 +72,7 @@ class Writer extends Journal {
     if (servedContext().cancel(work)) {
       if (!this.outcomes.has(call)) this._report(call, null);
       this.outcomes.set(call, "cancelled");
-      this.endingsFailUntil = Date.now() + ENDINGS_FAIL_MS;
+      if (id % 2 === 0) this.endingsFailUntil = Date.now() + ENDINGS_FAIL_MS;
       return this.append(id, call);
     }
     if (this.outcomes.get(call) === "returned") this.outcomes.set(call, "missed by cancel");
