@@ -422,6 +422,9 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
       this.queue.drop(task);
       return null;
     }
+    // What generators have left open commits first, and its triggers may then hold the commit open (TG2).
+    generators?.commitOpen();
+    if (generators !== null && !this.commitQueue.admitsCall) return WAITS.commit;
     const wait = this.#waitOf(task);
     if (wait !== null && !wait.isLong) return wait;
     this.#start(task, wait);

@@ -486,3 +486,39 @@ test(
     await expectChanges(2_200, 15_000);
   }, {}),
 );
+
+test("no method starts while the trigger of a row that work has changed waits for the old row", () => {
+  const runs: string[] = [];
+  class Station {
+    readonly parcels = table<{ state: string }>({ onChange: "_onParcel" });
+
+    put(key: string): void {
+      this.parcels.set(key, { state: "new" });
+    }
+    notify(): void {
+      servedContext().start("_notify");
+    }
+    async lookUp(): Promise<void> {
+      runs.push("call");
+      await sleep(400);
+    }
+    async *_notify(): AsyncGenerator<void> {
+      runs.push("work");
+      const parcel = await this.parcels.get("a");
+      await sleep(1500);
+      parcel!.state = "sending";
+      yield sleep(2000);
+    }
+    _onParcel(): void {}
+  }
+  const stations = served(Station, { shards: 1 });
+  return simulate({ keyspaces: { stations }, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
+    const errors: unknown[] = [];
+    await db.stations.serve({ onError: (error) => errors.push(error) });
+    const { call } = db.stations.get("north");
+    await Promise.all([call.put("a"), call.notify(), sleep(600)]);
+    await Promise.all([call.put("b"), sleep(1600)]);
+    await Promise.all([call.lookUp(), sleep(3000)]);
+    expect([runs, errors]).toEqual([["work", "call"], []]);
+  });
+});
