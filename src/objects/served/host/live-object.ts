@@ -415,7 +415,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   }
 
   /** Takes one task out of the queue, or returns why the queue waits. */
-  #startNext({ scheduled, generators }: Activation): Wait | null {
+  #startNext({ scheduled, generators, triggers }: Activation): Wait | null {
     const task = this.queue.next(scheduled, generators);
     if (task === undefined) return this.queue.length === 0 ? null : WAITS.generator;
     if (this.#isObsolete(task)) {
@@ -424,7 +424,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     }
     // What generators have left open commits first, and its triggers may then hold the commit open (TG2).
     generators?.commitOpen();
-    if (generators !== null && !this.commitQueue.admitsCall) return WAITS.commit;
+    if (triggers?.isHolding === true) return WAITS.commit;
     const wait = this.#waitOf(task);
     if (wait !== null && !wait.isLong) return wait;
     this.#start(task, wait);
