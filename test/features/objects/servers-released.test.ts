@@ -25,6 +25,8 @@ class Seen {
   hasOldServers = false;
   /** The messages that were refused while a server of 1.4.0 was up. Only these may be overtaken. */
   readonly overtakable = new Set<number>();
+  /** Those whose last run was refused. A sender of 1.4.0 that takes over may still get that refusal. */
+  readonly refused = new Set<number>();
   /** The offers whose timer has begun. */
   readonly expired = new Set<string>();
   /** Each run of a payment by 1.4.0, which repeats its write and keeps its error. */
@@ -48,7 +50,9 @@ function keyspacesOf(build: Build, seen: Seen) {
 
     note(id: number, from: number): void {
       if (Date.now() < from && seen.hasOldServers) seen.overtakable.add(id);
+      seen.refused.add(id);
       failUntil(from);
+      seen.refused.delete(id);
       this.lines.push(id);
     }
     read(): number[] {
@@ -293,6 +297,7 @@ test.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease())).each(seeds(extent({ gate
       async function deploy(): Promise<void> {
         for (const [at, options] of [old, today, old, today].entries()) {
           seen.hasOldServers = true;
+          for (const id of seen.refused) seen.overtakable.add(id);
           await servers.replace(options, at > 0 && (seed + at) % 3 === 0);
           seen.hasOldServers = options === old;
           await sleep(2_000);
