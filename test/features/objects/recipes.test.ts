@@ -113,7 +113,7 @@ test("an offer refuses a late call that has passed its timer", async () => {
     route(): Promise<void> {
       return new Promise((resolve) => void setTimeout(resolve, 50));
     }
-    crowd(): void {
+    setSlowTimers(): void {
       for (let at = 0; at < 100; at++) servedContext().timers.set(`${at}`, { after: 500, method: "route" });
     }
     tryLate(): { hasTimerRun: boolean; isAccepted: boolean } {
@@ -125,7 +125,7 @@ test("an offer refuses a late call that has passed its timer", async () => {
     await db.offers.serve();
     const [{ call }, other] = [db.offers.get("ride"), (await connect()).offers.get("ride").call];
     await call.open(1000);
-    await call.crowd();
+    await call.setSlowTimers();
     await sleep(3000);
     expect(await other.tryLate()).toEqual({ hasTimerRun: false, isAccepted: false });
   });
