@@ -25,7 +25,6 @@ const onError = (error: unknown): void => console.error(`${name}: ${String(error
 
 const tables = served(Table, {
   shards: 1,
-  getters: "declared",
   schemas: { play: z.tuple([z.int(), z.enum(DECK), z.enum(SUITS)]), draw: z.tuple([z.int()]) },
 });
 const db = await connect(url, { keyspaces: { tables }, ensure: true, openTimeout: START_MS });

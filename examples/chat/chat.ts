@@ -103,7 +103,7 @@ const [none, text] = [z.tuple([]), z.tuple([z.string().trim().min(1).max(2000)])
 const schemas = { join: none, leave: none, post: text, ask: text, markRead: z.tuple([z.string().max(12)]) };
 const endings = { _answer: "_onAnswered" };
 export const keyspaces = {
-  channels: served(Channel, { replication: "active", shards: 2, getters: "declared", schemas, endings }),
-  users: served(User, { replication: "active", getters: "declared", schemas: { deleteAccount: none } }),
+  channels: served(Channel, { replication: "active", shards: 2, schemas, endings }),
+  users: served(User, { replication: "active", schemas: { deleteAccount: none } }),
 };
 export type Db = Database<typeof keyspaces>;

@@ -32,7 +32,4 @@ export class Poll {
 // A page can send anything, whatever its types say.
 const option = z.tuple([z.string().trim().min(1).max(40)]);
 
-// Give these to every class. With `getters`, pages get only the getters that a `toJSON` returns.
-const common = { release: RELEASE, getters: "declared" } as const;
-
-export const polls = served(Poll, { schemas: { vote: option, suggest: option }, ...common });
+export const polls = served(Poll, { schemas: { vote: option, suggest: option }, release: RELEASE });

@@ -58,11 +58,6 @@ export interface ClassOptions<T> {
   /** The classes whose instances may be in the state, in arguments and in results. Their keys are stored. */
   readonly classes?: Readonly<Record<string, ValueClass>>;
   /**
-   * Pages get only the getters that a `toJSON` returns, and no instance that has getters but no `toJSON`. Set it for
-   * any class behind a gateway: the default also sends private getters.
-   */
-  readonly getters?: "declared";
-  /**
    * Fields that are not stored, and may hold anything. The constructor sets them whenever an object is loaded.
    * They may refer to stored objects, as an index does: a call that stores new objects searches the fields that it
    * has used. A closure or a `#private` member keeps the original instead. In development and tests, a write to that
@@ -120,7 +115,6 @@ export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   batchWrites: "batch groupCommit shareCommits",
   endings: "",
   classes: "types",
-  getters: "",
   computed: "",
   transient: "ephemeral volatile",
   stored: "",
@@ -173,7 +167,6 @@ export class Definition<T extends object = object> {
   /** The names of the endings, by those of their generators. */
   readonly endings: ReadonlyMap<string, string>;
   readonly classes: ValueClasses;
-  readonly declaresGetters: boolean;
   readonly transient: readonly string[];
   /** What runs in the place of each computed method. Null without any. */
   readonly computed: ReadonlyMap<unknown, Method> | null = null;
@@ -228,11 +221,6 @@ export class Definition<T extends object = object> {
     this.#stored = namesIn("stored", options.stored ?? []);
     this.endings = this.#checkedEndings(options.endings ?? {});
     this.classes = valueClassesOf(options.classes);
-    this.declaresGetters = options.getters === "declared";
-    if (!this.declaresGetters && options.getters !== undefined)
-      throw badRequest(
-        `getters can only be "declared". The toJSON of each class then says which ones pages get.`,
-      );
     for (const name of this.methods) checkCallable(Class, name, this.functionOf(name), replicated);
     if (options.computed !== undefined) {
       if (replicated) throw badRequest("computed is for served classes.");

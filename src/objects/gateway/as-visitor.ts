@@ -5,7 +5,6 @@
 import { currentRerun } from "../../client/calls/rerun.ts";
 import { captureContext } from "../../client/process/contexts.ts";
 import { inTime } from "../../client/user-code.ts";
-import { ownCopy } from "./read-view.ts";
 import { connectPage } from "../page/connect.ts";
 import { definite } from "../page/errors.ts";
 import type { OpenSocket } from "../page/options.ts";
@@ -14,6 +13,7 @@ import type { Visitor } from "../views/identity.ts";
 import type { PageConnections } from "./connections.ts";
 import { LocalArrival } from "./login.ts";
 import type { AppType, ObjectShape } from "../protocol/app.ts";
+import { fromWire, toWire } from "../protocol/values.ts";
 import { checkNames, refuseOption } from "./settings.ts";
 
 /** An object, as the server uses it for a visitor. Both reject with the `PageError` that a page would get. */
@@ -92,7 +92,8 @@ export function asVisitor(connections: PageConnections, visitor: Visitor): AsVis
               : Reflect.get(calls, method),
         });
       },
-      read: () => readOnce((page) => at(page).read()).then(ownCopy),
+      // A copy, which the program may change.
+      read: async () => fromWire(toWire(await readOnce((page) => at(page).read()))),
     };
   };
   return Object.fromEntries(

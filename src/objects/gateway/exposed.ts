@@ -19,7 +19,7 @@ import { invalidArguments, Refusal } from "./failures.ts";
 import { type NamedView, namedViewsOf } from "./named-views.ts";
 import type { Exposure, Visitor } from "./options.ts";
 import type { PresenceOptions } from "./presence/contract.ts";
-import { toWire, type Wire, wireWithGetters } from "../protocol/values.ts";
+import { toWire, type Wire } from "../protocol/values.ts";
 import { Releases } from "./releases.ts";
 import { checkNames, checkRange, refuseOption } from "./settings.ts";
 import { SlidingWindow } from "./sliding-window.ts";
@@ -148,7 +148,7 @@ export class Exposed {
           "bad-request",
           `The result has an instance of ${name}, whose toJSON the gateway lacks. List that class in the option classes here too.`,
         );
-    return wireWithGetters(this.copy(value));
+    return toWire(this.copy(value));
   }
 
   readonly copy = (value: unknown) => contained("toJSON", this.#report, () => this.instances.copy(value));

@@ -115,7 +115,6 @@ export function parseValue(wire: Wire, depth: number): unknown {
   if (isDeeper(wire, depth))
     throw new Refusal("too-large", `A value is nested deeper than limits.depth (${depth}).`);
   try {
-    if (hasGetters(wire)) throw new TypeError("No page sends getters, which schemas would not see.");
     return fromWire(wire);
   } catch {
     throw new Refusal("invalid-value", "A value is malformed.");
@@ -127,10 +126,4 @@ function isDeeper(wire: Wire, levels: number): boolean {
   const members = Object.values(wire);
   const slots = members.length === 1 && "$" in wire && Array.isArray(wire["$"]) ? wire["$"] : members;
   return levels === 0 || slots.some((slot: Wire) => isDeeper(slot, levels - 1));
-}
-
-function hasGetters(wire: Wire): boolean {
-  if (typeof wire !== "object" || wire === null) return false;
-  const isInstance = "$" in wire && Array.isArray(wire["$"]) && wire["$"][0] === "instance";
-  return isInstance || Object.values(wire).some(hasGetters);
 }

@@ -4,7 +4,7 @@ import { replicated, served, table } from "../../entries/client.ts";
 import { type Exposure, gateway, type LoginRequest, type Visitor } from "../../entries/gateway.ts";
 import { simulate } from "../../entries/testing.ts";
 import type { Received } from "../protocol/app.ts";
-import { KINDS, scene } from "./scene.testkit.ts";
+import { scene } from "./scene.testkit.ts";
 
 class Numbered {
   number = 1;
@@ -75,55 +75,6 @@ const keyspaces = { served: served(Feed, declared), replicated: replicated(Proje
 const options = { keyspaces, seed: 1, faults: [], nodes: 1 };
 const allow = (): boolean => true;
 
-test("views, results, items and presence have only what toJSON returns, or else the fields and the getters that give nothing away", () =>
-  simulate(options, async (sim) => {
-    const warn = vi.spyOn(console, "warn").mockImplementation(() => undefined);
-    onTestFinished(() => warn.mockRestore());
-    const errors: string[] = [];
-    const process = sim.spawn("gateway", async (db) => {
-      await db.served.serve();
-      const exposure = { allow, view: "view", presence: { show: () => new Issue() } } as const;
-      return gateway(db, {
-        authenticate: () => ({ id: "ada" }),
-        onError: ({ message }) => errors.push(message),
-        objects: {
-          served: { ...exposure, expose: ["raise", "follow"], views: { first: true } },
-          replicated: { ...exposure, expose: ["raise"] },
-        },
-      });
-    });
-    await process.ready();
-    const { page, frames } = sim.visit("ada", [process], { token: "ada" });
-    const author = { name: "ada", initial: "a" };
-    const issue = { number: 2, author };
-    for (const kind of KINDS) {
-      const project = page[kind].get("p");
-      project.subscribe(() => undefined);
-      await project.read();
-      expect(project.view!.issues[0]!.label).toBe("#1");
-      const raised = await project.call.raise();
-      expect(raised).toStrictEqual(issue);
-      expect([raised.label, project.view!.issues[0]!.label]).toEqual(["#2", "#2"]);
-      expect(project.view).toEqual({ issues: [issue], owner: author });
-      await sim.until("the page is present", () => project.present.length > 0);
-      expect(project.present[0]!.visitor).toEqual({ number: 1, author });
-      expect(project.present[0]!.visitor.label).toBe("#1");
-    }
-    const { value: item } = await page.served.get("p").call.follow().next();
-    expect([item, item.label]).toEqual([issue, "#2"]);
-    const first = page.served.get("p", "first");
-    first.subscribe(() => undefined);
-    expect((await first.read()).label).toBe("#2");
-    await first.call.raise();
-    expect(first.view!.label).toBe("#3");
-    expect(frames.join()).not.toContain("hunter2");
-    expect(errors).toEqual([]);
-    expect(warn).toHaveBeenCalledWith(
-      expect.stringMatching(/getter secret of Issue: it uses an object with a toJSON/),
-    );
-    expectTypeOf<Received<Account>>().toEqualTypeOf<{ readonly name: string; readonly initial: string }>();
-  }));
-
 test("declared getters are plain values, and the types of views and predictions have exactly those", () => {
   const RATE = 2;
   class Bill {
@@ -147,7 +98,7 @@ test("declared getters are plain values, and the types of views and predictions 
       this.bills.push(new Bill());
     }
   }
-  const tills = served(Till, { shards: 1, classes: { Bill }, getters: "declared" });
+  const tills = served(Till, { shards: 1, classes: { Bill } });
   return simulate({ ...options, keyspaces: { tills } }, async (sim) => {
     const process = sim.spawn("gateway", async (db) => {
       await db.tills.serve();
@@ -169,9 +120,7 @@ test("declared getters are plain values, and the types of views and predictions 
 });
 
 test("where getters are declared, an instance with others is refused in views, results and items", () => {
-  const feeds = served(Feed, { ...declared, getters: "declared" });
-  // @ts-expect-error -- The classes declare them.
-  expect(() => served(Feed, { ...declared, getters: ["label"] })).toThrow("toJSON");
+  const feeds = served(Feed, declared);
   return simulate({ ...options, keyspaces: { feeds } }, async (sim) => {
     const errors: string[] = [];
     const process = sim.spawn("gateway", async (db) => {
@@ -215,8 +164,8 @@ test("after a rollback, no view shows the fields of an instance whose class the 
       return this.accounts.length;
     }
   }
-  const offices = served(Office, { shards: 1, getters: "declared", classes: { Account } });
-  const earlier = { offices: served(Office, { shards: 1, getters: "declared" }) };
+  const offices = served(Office, { shards: 1, classes: { Account } });
+  const earlier = { offices: served(Office, { shards: 1 }) };
   return simulate({ ...options, keyspaces: { offices } }, async (sim) => {
     const errors: string[] = [];
     const onError = (error: unknown) => errors.push(String(error));
@@ -274,7 +223,6 @@ test("a result whose toJSON the gateway lacks fails, and one without a toJSON ar
     );
     await process.ready();
     const { call } = sim.visit("ada", [process]).page.offices.get("o");
-    expect(await call.numbered()).toEqual({ number: 1 });
     await expect(call.account()).rejects.toMatchObject({ code: "internal", definite: false });
     expect(errors).toEqual([expect.stringContaining("instance of Account")]);
   });

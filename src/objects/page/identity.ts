@@ -1,6 +1,4 @@
 /** Keeps the identity of the unchanged parts of immutable trees, by which memoized components skip them. */
-import { INSTANCES } from "../protocol/instances.ts";
-import { join } from "../protocol/values.ts";
 import { originalOf } from "./originals.ts";
 
 const isPart = (value: unknown): value is object => typeof value === "object" && value !== null;
@@ -15,12 +13,11 @@ function membersOf(part: unknown): ReadonlyMap<unknown, unknown> {
   // A buffer that was transferred has the length 0, and cannot be read.
   if (ArrayBuffer.isView(value) && value.byteLength > 0)
     return new Map([[0, new Uint8Array(value.buffer, value.byteOffset, value.byteLength).join()]]);
-  return new Map(isPart(value) ? Object.entries(INSTANCES.get(value) ?? value) : []);
+  return new Map(isPart(value) ? Object.entries(value) : []);
 }
 
 function withMembers(like: object, members: ReadonlyMap<unknown, unknown>): object {
   if (like instanceof Map) return members;
-  if (INSTANCES.has(like)) return join("instance", [...members.values()]) as object;
   if (like instanceof Set) return new Set(members.values());
   if (Array.isArray(like)) return [...members.values()];
   return Object.setPrototypeOf(Object.fromEntries(members), Object.getPrototypeOf(like)) as object;

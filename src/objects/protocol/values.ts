@@ -1,24 +1,13 @@
 /**
  * Values between pages and gateways. Each is a JSON scalar, or has a kind and a list of slots. Arrays and
- * objects travel as in JSON, and other kinds as `{"$":[kind, …slots]}`. A page has no classes, so an instance
- * travels as the object of its fields. The kind "instance" is for `../views/getters.ts`.
+ * objects travel as in JSON, and other kinds as `{"$":[kind, …slots]}`. A page has no classes, so a gateway
+ * first replaces each instance (`../views/instances.ts`).
  */
-import { INSTANCES, joinInstance } from "./instances.ts";
 
 export type Scalar = string | number | boolean | null;
 export type Wire = Scalar | readonly Wire[] | { readonly [name: string]: Wire };
 
-export type Kind =
-  | "array"
-  | "object"
-  | "map"
-  | "set"
-  | "date"
-  | "bytes"
-  | "bigint"
-  | "number"
-  | "undefined"
-  | "instance";
+export type Kind = "array" | "object" | "map" | "set" | "date" | "bytes" | "bigint" | "number" | "undefined";
 
 const TYPED_ARRAY = /^((Ui|I)nt(8|16|32)|Uint8Clamped|Float(16|32|64)|Big(Ui|I)nt64)Array$/;
 
@@ -39,7 +28,6 @@ export function split(value: unknown): [Kind, readonly unknown[]] {
   const tag = tagOf(value);
   const slots: unknown[] = [];
   if (tag === "Object") {
-    if (INSTANCES.has(value!)) return ["instance", INSTANCES.get(value!)!];
     for (const name of Object.keys(value!)) slots.push(name, (value as Record<string, unknown>)[name]);
     return ["object", slots];
   }
@@ -72,7 +60,6 @@ export function join(kind: unknown, slots: readonly unknown[]): unknown {
     for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);
     return new (globalThis as unknown as Record<string, Uint8ArrayConstructor>)[first]!(bytes.buffer);
   }
-  if (kind === "instance") return joinInstance(slots);
   if (kind !== "object" && kind !== "map" && kind !== "set") throw new TypeError("The value is malformed.");
   const entries = new Map<unknown, unknown>();
   for (let at = 0; at < slots.length; at += kind === "set" ? 1 : 2) {
@@ -89,20 +76,11 @@ export function wireOf(kind: Kind, slots: readonly Wire[]): Wire {
   return kind === "object" && !slots.includes("$") ? (join(kind, slots) as Wire) : { $: [kind, ...slots] };
 }
 
-/**
- * Without getters. Throws a `TypeError` for what cannot travel, and a `RangeError` for a value that contains itself.
- */
+/** Throws a `TypeError` for what cannot travel, and a `RangeError` for a value that contains itself. */
 export function toWire(value: unknown): Wire {
   if (isScalar(value)) return value;
-  const [kind, slots] = split(INSTANCES.get(value as object)?.[0] ?? value);
-  return wireOf(kind, Array.from(slots, toWire));
-}
-
-/** As `toWire`, but instances keep their getters. */
-export function wireWithGetters(value: unknown): Wire {
-  if (isScalar(value)) return value;
   const [kind, slots] = split(value);
-  return wireOf(kind, Array.from(slots, wireWithGetters));
+  return wireOf(kind, Array.from(slots, toWire));
 }
 
 /** Throws for a malformed value. `old` resolves the `{"$":["old", …path]}` of a difference. */

@@ -4,7 +4,6 @@
  */
 import { dropPromises } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { withUndeclaredGetters } from "./getters.ts";
 import { isScalar, join, split } from "../protocol/values.ts";
 import type { CallContext } from "../state/calls/call-context.ts";
 import { within } from "../state/calls/scope.ts";
@@ -25,7 +24,7 @@ const NO_CONTEXT = new Proxy({} as CallContext, {
 export class Instances {
   readonly #definition;
 
-  constructor(definition: { readonly declaresGetters: boolean; readonly classes?: ValueClasses }) {
+  constructor(definition: { readonly classes?: ValueClasses }) {
     this.#definition = definition;
   }
 
@@ -62,8 +61,6 @@ export class Instances {
 
   /** A page's types promise the public getters, and nothing at run time tells those from the private ones. */
   #withoutToJson(instance: object): unknown {
-    if (!this.#definition.declaresGetters)
-      return withUndeclaredGetters(instance, (value) => this.copy(value));
     const undeclared = undeclaredClassOf(instance);
     if (undeclared !== undefined)
       throw new KvorumError(

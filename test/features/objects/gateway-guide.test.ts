@@ -54,10 +54,7 @@ test("a visitor with a JWT from jose bids once, and a wrong or revoked token is 
     }
   }
 
-  const auctions = served(Auction, {
-    schemas: { bid: z.tuple([z.number().positive()]) },
-    getters: "declared",
-  });
+  const auctions = served(Auction, { schemas: { bid: z.tuple([z.number().positive()]) } });
   const url = process.env["KVORUM_URL"] ?? "kvorum://127.0.0.1:7410";
   const db = await connect(url, { keyspaces: { auctions }, ensure: true });
   await db.auctions.serve();

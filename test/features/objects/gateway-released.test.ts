@@ -16,6 +16,9 @@ class Price {
   get euros(): number {
     return this.cents / 100;
   }
+  toJSON() {
+    return { euros: this.euros };
+  }
 }
 
 class Room {
@@ -128,7 +131,7 @@ describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))("beside the last rel
     expect(await page.rooms.get(`room ${++names}`).call.say("now")).toBe(1);
   });
 
-  test("gateways of both builds tell each other who is present, with their getters", async () => {
+  test("gateways of both builds tell each other who is present", async () => {
     const name = `room ${++names}`;
     const sites = [await start(TODAY), await start(await released())];
     const rooms = sites.map(({ url }, at) => open(TODAY, url, { token: `${at}` }).rooms.get(name));

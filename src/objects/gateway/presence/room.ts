@@ -4,7 +4,7 @@ import { dropPromises, synchronous } from "../../../client/user-code.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import type { Present } from "../../protocol/messages.ts";
-import { fromWire, toWire, type Wire, wireWithGetters } from "../../protocol/values.ts";
+import { fromWire, toWire, type Wire } from "../../protocol/values.ts";
 import type { Member, PresenceOptions, Room, RoomListener } from "./contract.ts";
 import type { Peers } from "./peers.ts";
 import { type Entry, Roster } from "./roster.ts";
@@ -18,8 +18,7 @@ const MAX_PAUSE_MS = 1_000;
 
 export type RoomItem =
   | readonly [type: "open" | "have" | "close", room: string]
-  /** Gateways of 1.4.0 leave the getters out of `present`, and repeat it with them. */
-  | readonly [type: "set", room: string, since: number, present: Wire, withGetters?: Wire]
+  | readonly [type: "set", room: string, since: number, present: Wire]
   | readonly [type: "delete", room: string, key: string]
   | readonly [type: "event", room: string, key: string, data: Wire];
 
@@ -47,7 +46,7 @@ const ignore = (): void => undefined;
 function copyOfShown(shown: unknown): unknown {
   synchronous(shown, () => new TypeError("presence.show returned a promise, but it cannot await."));
   try {
-    return fromWire(wireWithGetters(shown));
+    return fromWire(toWire(shown));
   } catch (error) {
     dropPromises(shown);
     throw error;
@@ -145,8 +144,7 @@ export class SharedRoom implements Room {
 
   onItem(peer: string, item: RoomItem): void {
     if (item[0] === "event") return this.listener?.onEvent(item[2], fromWire(item[3]));
-    if (item[0] === "set")
-      this.#roster.set(peer, { since: item[2], present: fromWire(item[4] ?? item[3]) as Present });
+    if (item[0] === "set") this.#roster.set(peer, { since: item[2], present: fromWire(item[3]) as Present });
     else if (item[0] === "delete") this.#roster.delete(peer, item[2]);
     else if (item[0] === "close") this.#roster.close(peer);
     else if (item[0] === "open" || item[0] === "have") {
@@ -220,7 +218,7 @@ export class SharedRoom implements Room {
   }
 
   #itemOf({ since, present }: Entry): RoomItem {
-    return ["set", this.#name, since, wireWithGetters(present)];
+    return ["set", this.#name, since, toWire(present)];
   }
 
   #share(item: RoomItem): void {

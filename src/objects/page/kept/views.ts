@@ -3,7 +3,7 @@
  * function, which ends with its page, so a view is stored as it was shown.
  */
 import type { ListState } from "../../protocol/messages.ts";
-import { fromWire, type Wire, wireWithGetters } from "../../protocol/values.ts";
+import { fromWire, toWire, type Wire } from "../../protocol/values.ts";
 import type { GatewayLink } from "../connection.ts";
 import { definite } from "../errors.ts";
 import { type Address, keyOf } from "../frames.ts";
@@ -37,7 +37,7 @@ const objectOf = ({ keyspace, name }: Address): string => JSON.stringify([keyspa
 /** Undefined for a prediction that holds what cannot be stored, such as a `File`. */
 function textOf(view: unknown): string | undefined {
   try {
-    return JSON.stringify(wireWithGetters(copyOfOriginal(view)));
+    return JSON.stringify(toWire(copyOfOriginal(view)));
   } catch {
     return undefined;
   }

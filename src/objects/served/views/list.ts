@@ -58,8 +58,7 @@ const REVERSED =
 function isReversed({ slots }: Branch, read: readonly TableEntry<string>[]): boolean {
   const keys = read.map(({ key }) => key);
   const [first, last] = [slots[0], slots.at(-1)].map((row) => {
-    const fields = isBranch(row) && row.kind === "instance" ? row.slots[0] : row;
-    const members = isBranch(fields) && fields.kind === "object" ? fields.slots : [];
+    const members = isBranch(row) && row.kind === "object" ? row.slots : [];
     return keys.indexOf(
       members.find((_, at) => at % 2 === 1 && ["key", "id"].includes(members[at - 1] as string)) as string,
     );

@@ -85,7 +85,6 @@ export const keyspaces = {
   shops: served(Shop, {
     shards: 1,
     classes: { Item, Refund, Coupon },
-    getters: "declared",
     release: String(EDITION),
     version: EDITION,
     migrations: EDITION > 1 ? { 2: (old: Shop, migratedFrom) => ({ items: old.items, migratedFrom }) } : {},
