@@ -30,7 +30,10 @@ export interface ClientRuntime {
       /** Set if this clock stops at breakpoints (process/breakpoints.ts): the one that goes on. */
       readonly real?: Pick<Clock, "now" | "setTimer">;
     };
-  readonly random: Pick<Random, "next">;
+  readonly random: Pick<Random, "next"> & {
+    /** Text that nobody can work out from other draws. A simulation needs none. */
+    readonly secret?: () => string;
+  };
   /** Names the process as the owner of locks. Default: its host and process id. */
   readonly name?: string;
   /** Finds the heap within which servers keep their objects. Default: they have no limit. */

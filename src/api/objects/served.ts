@@ -10,8 +10,10 @@ import type { Backlog, StoredTable, StoredTables } from "./tables.ts";
 export const SERVED_PREFIX = "served/{";
 /** The directory that places the objects. Its keys are their names. */
 export const SERVERS_KEY = "servers";
-/** A hash in which each server up to 1.4.0 leaves a field. Nothing reads it. */
+/** A hash with `SECRET_FIELD`. Each server up to 1.4.0 leaves a field there too, which nothing reads. */
 export const PULSES_KEY = "pulses";
+/** Seeds the random numbers of served methods. No server has such a name. */
+export const SECRET_FIELD = "secret";
 /** A hash with a JSON array for each server: the names of its callable methods, its release and its signatures. */
 export const METHODS_KEY = "methods";
 /** A hash of all releases, signatures and exposures that were published, also in a keyspace of replicated objects. */

@@ -53,7 +53,7 @@ export async function openTransport<const K extends Keyspaces>(
   });
   try {
     // Randomness is used only for jitter.
-    const random = { next: () => Math.random() };
+    const random = { next: () => Math.random(), secret: () => crypto.randomUUID() };
     return await openClient(transport, { clock, random, heap: processHeap }, options, SOCKET_OPTIONS);
   } catch (error) {
     throw explained(error, transport);

@@ -173,14 +173,14 @@ function renewal(all: readonly Published[], entry: string, now: number): Publish
   return { entry, first, last: now, content: "" };
 }
 
-export const read = async <R>(keyspace: Keyspace, call: Call<R>): Promise<R> =>
-  call.decode(await keyspace.caller.read(...request(keyspace, call), { consistency: "linearizable" }));
+export const read = async <R>(keyspace: Keyspace, call: Call<R>, hash = SIGNATURES_KEY): Promise<R> =>
+  call.decode(await keyspace.caller.read(...request(keyspace, call, hash), { consistency: "linearizable" }));
 
-export const write = (keyspace: Keyspace, call: Call<unknown>): Promise<unknown> =>
-  keyspace.caller.write(...request(keyspace, call), "harmless");
+export const write = (keyspace: Keyspace, call: Call<unknown>, hash = SIGNATURES_KEY): Promise<unknown> =>
+  keyspace.caller.write(...request(keyspace, call, hash), "harmless");
 
-function request({ names }: Keyspace, { name, rest }: Call<unknown>) {
-  const key = names.inside(SIGNATURES_KEY);
+function request({ names }: Keyspace, { name, rest }: Call<unknown>, hash: string) {
+  const key = names.inside(hash);
   return [
     { kind: "keys", keyspace: names.keyspace, keys: [key] },
     { kind: "command", name, args: [key, ...rest] },

@@ -52,6 +52,7 @@ import { OpenStreams } from "../streams/streams.ts";
 import { uniqueId } from "../unique-id.ts";
 import { Deploys } from "../owner/deploys.ts";
 import { ObjectError } from "../base/object-error.ts";
+import { KeyspaceSecret } from "./keyspace-secret.ts";
 import { LiveObject } from "./live-object.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { RecentCalls } from "../owner/recent-calls.ts";
@@ -131,6 +132,7 @@ export class ServerHost implements HostServices {
   readonly awaitingMethods = new Set<string>();
   readonly methodTimeout: Millis;
   readonly server: string;
+  readonly secret: KeyspaceSecret;
   readonly running = new Map<OwnedObject, Millis>();
   readonly drain: ServerDrain;
   active = new Set<OwnedObject>();
@@ -178,6 +180,7 @@ export class ServerHost implements HostServices {
     this.directory = directoryOf(caller, names);
     this.dueIndex = new DueIndex(caller, names);
     this.server = `${terms.name}.v${definition.version}.${uniqueId(driver).slice(0, 12)}${SERVER_SUFFIX}`;
+    this.secret = new KeyspaceSecret(this);
     this.socketIndex = new SocketIndex(this);
     this.owners = new Lookups(this.directory, { assigns: false });
     this.versions = new BatchedReads(caller, names.keyspace, ".versions");
@@ -242,6 +245,7 @@ export class ServerHost implements HostServices {
         if (driver.closed) reject(closedError());
         else this.#tick();
       });
+      await this.secret.share();
       this.#liveness.start();
       this.serving = await Serving.start(
         this.directory,

@@ -157,11 +157,13 @@ export class Deploys {
 
   /** Publishes the methods of a server that has joined the directory, and removes those of servers that left. */
   async announce(): Promise<void> {
-    const { server, definition, directory, caller } = this.#backend;
+    const { server, definition, directory, caller, secret } = this.#backend;
     try {
       await Promise.all([
         this.#write("hset", [server, JSON.stringify([...definition.methods, ...this.#entries])]),
         this.#publisher.publish(),
+        // A keyspace that was created anew lacks it.
+        secret.share(),
       ]);
       const known = await this.#methodsByServer();
       for (const { name } of (await directory.ask(directoryCalls.info())).servers) known.delete(name);

@@ -1,5 +1,6 @@
 /** One run of a served method: its context, which collects what is to happen when the call commits. */
-import type { Request } from "../../../api/objects/messages.ts";
+import { bytesOfText, type Request } from "../../../api/objects/messages.ts";
+import { sha256 } from "../../../api/types/ledger/sha256.ts";
 import type { RealAbortSignal } from "../../../client/calls/abort-signal.ts";
 import type { Operation } from "../../../client/calls/operation.ts";
 import { AT_COMMIT, type Channel } from "../../../client/channels/channel.ts";
@@ -15,6 +16,7 @@ import { decodeValue } from "../../classes/encoding.ts";
 import { type CallMaker, IS_RUN, type MadeCall } from "../../classes/maker.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import type { Table, TableContext } from "../../classes/table.ts";
+import { isVisit } from "../../classes/visit-calls.ts";
 import { callContext, type Identity } from "../../state/calls/call-context.ts";
 import type { RowHome } from "../../state/originals/released.ts";
 import { contained, survivable } from "../../state/calls/floating.ts";
@@ -329,7 +331,18 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   // The functions are getters, so that methods can destructure them, and pay only for those that they use.
 
   get random(): () => number {
-    return (this.#random ??= callContext(this.name, this.startedAt, this.lineage).random);
+    return (this.#random ??= callContext(this.name, this.startedAt, this.#seed()).random);
+  }
+
+  /**
+   * A page chooses the id of its call, and could use one again: for another method, or with a new stamp once the object
+   * has forgotten it. Neither repeats numbers that the page has seen.
+   */
+  #seed(): string {
+    const isOfPage = this.caller !== undefined && this.#isPlainCall && !isVisit(this.cause);
+    const { secret } = this.host.backend;
+    const parts = [secret.value, this.name, this.lineage, isOfPage && [currentScope()?.method, this.#stamp]];
+    return binaryString(sha256(bytesOfText(JSON.stringify(parts))));
   }
 
   get send(): ServedContext["send"] {

@@ -20,7 +20,10 @@ export interface CallContext {
   readonly name: string;
   /** The time of the call in milliseconds since 1970. It stands still while the method runs. */
   readonly now: number;
-  /** Returns the next number in [0, 1), the same on every copy. Predictable, so not for secrets. */
+  /**
+   * Returns the next number in [0, 1), the same whenever the call runs again. In a served class, visitors cannot foresee
+   * it. In a replicated one, it follows from the time of the call. Not for keys or tokens.
+   */
   readonly random: () => number;
 }
 
