@@ -48,13 +48,13 @@ export interface Simulation<K extends Keyspaces> {
    */
   spawn<T, const Other extends Keyspaces = K>(
     name: string,
-    main: Main<Other, T>,
+    main: Main<NoInfer<Other>, T>,
     options?: ClientOptions<Other>,
   ): SimulatedProcess<T>;
   /** Like `spawn`, but the process exits when `main` has returned once. Resolves to that result. */
   run<T, const Other extends Keyspaces = K>(
     name: string,
-    main: Main<Other, T>,
+    main: Main<NoInfer<Other>, T>,
     options?: ClientOptions<Other>,
   ): Promise<T>;
   /**
