@@ -5,6 +5,7 @@ import { z } from "zod";
 import { context, register, replicated, served, servedContext } from "../entries/client.ts";
 import { gateway } from "../entries/gateway.ts";
 import { simulate, type Simulation } from "../entries/testing.ts";
+import { anyArguments } from "../sim/workloads/objects/any-arguments.ts";
 import type { StandardSchema } from "./schema/standard-schema.ts";
 
 function raise(thrown: unknown): never {
@@ -141,13 +142,13 @@ class ServedNote extends Note {
   }
 }
 
-const schemas = { check: schemaAt<[string]>("schema") };
+const schemas = { ...anyArguments("write", "fail"), check: schemaAt<[string]>("schema") };
 const keyspaces = {
   served: served(ServedNote, {
     shards: 1,
     readOnly: ["peek"],
     classes: { Card },
-    schemas: { ...schemas, lookUp: z.tuple([zodText]) },
+    schemas: { ...schemas, ...anyArguments("card"), lookUp: z.tuple([zodText]) },
   }),
   replicated: replicated(Note, { shards: 1, schemas, guard: false }),
   values: register({ shards: 1, schema: schemaAt<string>("schema of a keyspace") }),

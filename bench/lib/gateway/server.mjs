@@ -1,6 +1,7 @@
 /** An application's server with the same room in Kvorum, Colyseus or RivetKit. */
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { z } from "zod";
 import { now, takeOrders } from "../objects/remote.mjs";
 import { requirePeer } from "./peers.mjs";
 
@@ -30,6 +31,8 @@ class Room {
   }
 }
 
+const schemas = { fill: z.tuple([z.int()]), vote: z.tuple([z.int()]) };
+
 /** @type {() => Promise<unknown>} */
 let write;
 /** @type {() => Promise<unknown>} */
@@ -42,7 +45,7 @@ let drain;
  */
 async function connect(url, kind) {
   const client = await import("../../../dist/entries/client.js");
-  const rooms = kind === "served" ? client.served(Room) : client.replicated(Room);
+  const rooms = kind === "served" ? client.served(Room, { schemas }) : client.replicated(Room, { schemas });
   return client.connect(url, { keyspaces: { rooms, plain: client.counter() }, ensure: true });
 }
 

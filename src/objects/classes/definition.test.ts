@@ -181,7 +181,7 @@ test("the option methods limits what is callable, also in the types", () => {
 });
 
 test("a served class needs its dependencies only where it is served, and does not store them", () => {
-  expectTypeOf(served(Cart).open).returns.toEqualTypeOf<ServedKeyspace<Cart, [Map<string, number>]>>();
+  expectTypeOf(served(Cart).open).returns.toEqualTypeOf<ServedKeyspace<Cart, [Map<string, number>], never>>();
   const declared = new Definition(Cart as ObjectClass<Cart>, {}, { replicated: false });
   expect(() => declared.servedWith([], console.error)).toThrow("serve({ dependencies");
   const selling = (price: number): Definition<Cart> =>

@@ -89,7 +89,10 @@ export interface ClassOptions<T> {
   };
   /** Refused. Write a step for each version in `migrations`. */
   readonly migrate?: never;
-  /** For some methods, a Standard Schema of the array of their arguments. A method gets its output. */
+  /**
+   * For some methods, a Standard Schema of the array of their arguments. A method gets its output. Each method that has
+   * parameters needs one before a gateway exposes it.
+   */
   readonly schemas?: Schemas<T>;
   /** A call that would make the encoded state larger is refused. Default 16 MiB. */
   readonly maxStateBytes?: number;
@@ -316,6 +319,25 @@ export class Definition<T extends object = object> {
     return this.#schemas.get(method) !== undefined;
   }
 
+  /**
+   * Whether the method could get arguments that no schema has checked: `declared` if it shows parameters, and `hidden`
+   * if its code leaves that open. A visitor's arguments must not reach such a method.
+   */
+  uncheckedParameters(method: string): "declared" | "hidden" | null {
+    if (this.hasSchema(method)) return null;
+    const [, count, rest] = this.signatures.get(method)!.signature;
+    if (count > 0 || rest === "taken") return "declared";
+    return rest === "unknown" ? "hidden" : null;
+  }
+
+  /** Throws a definite `bad-request` if a visitor's arguments would reach the method unchecked. */
+  checkVisitorCall(method: string, hasArguments: boolean): void {
+    if (hasArguments && this.uncheckedParameters(method) !== null)
+      throw badRequest(
+        `A page cannot pass arguments to ${method}() without a schema. ${schemaAdvice(this, [method])}`,
+      );
+  }
+
   isReadOnly(method: string): boolean {
     return this.#readOnly.includes(method);
   }
@@ -393,6 +415,10 @@ export class Definition<T extends object = object> {
     return badRequest(`${this.name} has no method "${method}" that can be called. It has: ${known}.`);
   }
 }
+
+export const schemaAdvice = ({ name }: Definition, methods: readonly string[]): string =>
+  `Where you declare ${name}, add schemas: { ${methods.map((method) => `${method}: z.tuple([…])`).join(", ")} }, ` +
+  "from zod or any other Standard Schema.";
 
 const badRequest = (problem: string): KvorumError => refusal(new KvorumError("bad-request", problem));
 

@@ -72,6 +72,11 @@ export type DeepReadonly<T> = T extends
           ? { readonly [Name in keyof T]: DeepReadonly<T[Name]> }
           : T;
 
+/** Lets the compiler read off which methods the option `schemas` names. */
+export interface NamingSchemas<Checked extends string> {
+  readonly schemas?: { readonly [Name in Checked]?: unknown };
+}
+
 /** For some methods, a schema of the array of their arguments, such as `z.tuple([z.string()])`. */
 export type Schemas<T> = {
   // With `void`, the compiler does not infer the method's result. That may depend on `servedContext<Db>()`, and so on

@@ -5,6 +5,7 @@ import { encodeEntry, decodeEntry, type Entry, NO_REPORT } from "../../api/objec
 import { context, PublicError, replicated, served, servedContext, table } from "../../entries/client.ts";
 import { gateway, type LoginRequest } from "../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../entries/testing.ts";
+import { anyArguments } from "../../sim/workloads/objects/any-arguments.ts";
 import { ACCESS, type AccessCall } from "../classes/access.ts";
 import { encodeArguments, encodeValue } from "../classes/encoding.ts";
 import { KINDS } from "./scene.testkit.ts";
@@ -76,9 +77,14 @@ class ServedClub extends Club {
   }
 }
 
-const declared = { shards: 1, maxArgumentBytes: 2 ** 21, schemas: { post: z.tuple([z.string().min(1)]) } };
+const schemas = { ...anyArguments("setRole", "size"), post: z.tuple([z.string().min(1)]) };
+const declared = { shards: 1, maxArgumentBytes: 2 ** 21, schemas };
 const keyspaces = {
-  served: served(ServedClub, { ...declared, readOnly: ["count", "peek"] }),
+  served: served(ServedClub, {
+    ...declared,
+    schemas: { ...schemas, ...anyArguments("follow", "peek", "relay") },
+    readOnly: ["count", "peek"],
+  }),
   replicated: replicated(Club, { ...declared, readOnly: ["count"] }),
 };
 const EXPOSED = ["knock", "setRole", "post", "count", "size"] as const;
@@ -257,7 +263,7 @@ test("a server whose class lacks the method never runs the call, which goes to o
         return this.lines.push(line);
       }
     }
-    const earlier = { served: served(Earlier, { shards: 1 }) };
+    const earlier = { served: served(Earlier, { shards: 1, schemas: anyArguments("post") }) };
     const old = sim.spawn("old", async (db) => (await db.served.serve(), db), { keyspaces: earlier });
     await (await old.ready()).served.get("c").call.post("first");
     const process = sim.spawn("gateway", (db) => ({

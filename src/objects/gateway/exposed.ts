@@ -7,10 +7,9 @@ import type { Millis } from "../../core/replication/machine.ts";
 import { plural } from "../../core/text/plural.ts";
 import { ACCESS, type AccessCall, type Accessible, type ObjectAccess } from "../classes/access.ts";
 import { isAllowed } from "../classes/allow.ts";
-import type { Definition } from "../classes/definition.ts";
+import { type Definition, schemaAdvice } from "../classes/definition.ts";
 import { classesWithToJson, decodeValue, encodeArguments } from "../classes/encoding.ts";
 import { contained } from "../state/calls/floating.ts";
-import { isDevelopment } from "../state/determinism/guard.ts";
 import { kindOfMethod, type Method } from "../state/values/inspect.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import { Instances } from "../views/instances.ts";
@@ -40,9 +39,6 @@ const NOT_IN_NAMES = /^\}|[\p{Cc}\p{Cs}]/u;
 const EXISTS_MS = 60_000;
 const MAX_KNOWN_NAMES = 50_000;
 const MAX_REPORTED_MISTAKES = 100;
-
-/** The classes whose missing schemas were named. */
-const warned = new WeakSet<object>();
 
 export class Exposed {
   readonly access: ObjectAccess;
@@ -106,7 +102,7 @@ export class Exposed {
     this.presence = presence
       ? this.#presenceOf(`${where}.presence`, presence === true ? {} : presence)
       : null;
-    if (isDevelopment()) this.#warnOfMissingSchemas();
+    this.#requireSchemas(expose);
   }
 
   /** Whether the gateway needs the state of an open object. */
@@ -224,6 +220,7 @@ export class Exposed {
       const text = encodeArguments(args, this.definition.maxArgumentBytes);
       if (this.definition.isReplicated)
         await this.releases.argumentCheck.check(method, text, signature, time);
+      this.definition.checkVisitorCall(method, args.length > 0);
       await this.definition.argumentsOf(method, text);
       return text;
     } catch (error) {
@@ -296,17 +293,13 @@ export class Exposed {
     return true;
   }
 
-  /** Not refused, since a method may check its arguments by itself. */
-  #warnOfMissingSchemas(): void {
-    const { definition } = this;
-    const unchecked = [...this.#methods].filter(
-      (method) => definition.functionOf(method).length > 0 && !definition.hasSchema(method),
-    );
-    if (unchecked.length === 0 || warned.has(definition.Class)) return;
-    warned.add(definition.Class);
-    console.warn(
-      `kvorum: pages can send any arguments to ${unchecked.join(", ")} of ${definition.name}, whatever their types say. Declare their schemas.`,
-    );
+  #requireSchemas(expose: readonly string[]): void {
+    const unchecked = expose.filter((method) => this.definition.uncheckedParameters(method) === "declared");
+    if (unchecked.length > 0)
+      refuseOption(
+        `${this.#where}.expose lists ${unchecked.join(", ")}, to which a page could pass anything, whatever the types say. ` +
+          schemaAdvice(this.definition, unchecked),
+      );
   }
 
   #checkAllowMethod(allow: string, expose: readonly string[]): void {

@@ -20,10 +20,15 @@ interface HttpServer {
  * Lets web pages call and view the objects of `db`, as far as the options allow. Pages import the type of the
  * result. Throws `bad-request` for an option that cannot work.
  */
-export function gateway<Db extends object, V extends Visitor, const Objects extends object>(
+export function gateway<
+  Db extends object,
+  // oxlint-disable-next-line typescript/no-explicit-any -- Any `allow` fits until the compiler has read `authenticate`.
+  V extends Visitor = any,
+  const Objects extends object = object,
+>(
   db: Db,
   // As a constraint of `Objects`, this would not tell `allow` and `view` what `authenticate` returns.
-  options: GatewayOptions<V, Objects & Exposures<Db, V>> & NoInfer<Checked<Db, V, Objects>>,
+  options: GatewayOptions<V, Objects & Exposures<Db, NoInfer<V>>> & NoInfer<Checked<Db, V, Objects>>,
 ): Gateway<Shapes<Db, Objects>, V> {
   return new Gateway(new PageConnections(db, options));
 }

@@ -32,7 +32,7 @@ export type ViewDeclaration = true | StandardSchema | Paged;
 
 /** What pages may do with the objects of one keyspace. */
 export interface Exposure<T, V> {
-  /** The methods that pages may call. Default: none. */
+  /** The methods that pages may call. Each that has parameters needs one of the class's `schemas`. Default: none. */
   readonly expose?: readonly MethodName<T>[];
   /**
    * How often a visitor may call a method within any minute, over all objects, at each gateway: `{ ask: 5 }`. Further
@@ -208,6 +208,27 @@ type CheckedAllow<T, Allow, All = Allow> = Allow extends keyof T
     : unknown
   : unknown;
 
+type WithSchema<Keyspace> = Keyspace extends { readonly "~checked"?: { has(method: infer Checked): void } }
+  ? Checked
+  : string;
+
+type WithParameters<T, Name> = Name extends keyof T
+  ? T[Name] extends (...args: infer Args) => void
+    ? Args extends []
+      ? never
+      : Name
+    : never
+  : never;
+
+/** Only a tuple says which methods are listed. */
+type CheckedExpose<Keyspace, Expose> = Expose extends readonly [unknown, ...unknown[]]
+  ? CheckedMissing<WithParameters<ClassOf<Keyspace>, Exclude<Expose[number], WithSchema<Keyspace>>>>
+  : unknown;
+
+type CheckedMissing<Names> = [Names] extends [never]
+  ? unknown
+  : Refused<`A page may pass arguments to ${Names & string} only if the option schemas of its class checks them.`>;
+
 type CheckedNames<Given, Known> = {
   readonly [Option in keyof Given]: Option extends keyof Known
     ? unknown
@@ -223,11 +244,13 @@ type CheckedObjects<Db, Objects> = {
             ? CheckedViews<ClassOf<Db[Name]>, Objects[Name][Option]>
             : Option extends "allow"
               ? CheckedAllow<ClassOf<Db[Name]>, Objects[Name][Option]>
-              : Option extends "presence"
-                ? Objects[Name][Option] extends object
-                  ? CheckedNames<Objects[Name][Option], PresenceOptions>
-                  : unknown
-                : unknown;
+              : Option extends "expose"
+                ? CheckedExpose<Db[Name], Objects[Name][Option]>
+                : Option extends "presence"
+                  ? Objects[Name][Option] extends object
+                    ? CheckedNames<Objects[Name][Option], PresenceOptions>
+                    : unknown
+                  : unknown;
       }
     : string extends Name
       ? unknown

@@ -3,6 +3,7 @@ import { Packets } from "../../api/objects/packets.ts";
 import { served } from "../../entries/client.ts";
 import { gateway } from "../../entries/gateway.ts";
 import { simulate } from "../../entries/testing.ts";
+import { anyArguments } from "../../sim/workloads/objects/any-arguments.ts";
 
 class Counter {
   count = 0;
@@ -16,7 +17,7 @@ class Counter {
   }
 }
 
-const keyspaces = { counters: served(Counter, { shards: 1 }) };
+const keyspaces = { counters: served(Counter, { shards: 1, schemas: anyArguments("add") }) };
 
 test("a gateway calls a server on the same client directly, and a call survives the closing of that server", () =>
   simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async ({ db, spawn, visit, sleep }) => {

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { context, PublicError, replicated, served } from "../../entries/client.ts";
 import { gateway, type LoginRequest, type Visitor } from "../../entries/gateway.ts";
 import { simulate } from "../../entries/testing.ts";
+import { anyArguments } from "../../sim/workloads/objects/any-arguments.ts";
 import { HELLO, KINDS, scene } from "./scene.testkit.ts";
 
 test("welcome tells whether the token alone has decided who the visitor is", () =>
@@ -82,7 +83,7 @@ test.each<["tick" | "peek", Use]>([
 ])(
   "when a field of the caller changes, a stream ends unless it ignores that field (%s %s it)",
   (method, use) => {
-    const tickers = served(Ticker, { shards: 1, readOnly: ["peek"] });
+    const tickers = served(Ticker, { shards: 1, readOnly: ["peek"], schemas: anyArguments("tick", "peek") });
     return simulate({ keyspaces: { tickers }, seed: 1, faults: [], nodes: 1 }, async (sim) => {
       let level = 2;
       const isListed = use === "copies" || use === "clones" || use === "stores";
@@ -117,7 +118,8 @@ test.each<["tick" | "peek", Use]>([
   },
 );
 
-const keyspaces = { served: served(Feed, { shards: 1 }), replicated: replicated(Room, { shards: 1 }) };
+const declared = { shards: 1, schemas: anyArguments("ban") };
+const keyspaces = { served: served(Feed, declared), replicated: replicated(Room, declared) };
 
 type Sim = Parameters<Parameters<typeof simulate<typeof keyspaces>>[1]>[0];
 

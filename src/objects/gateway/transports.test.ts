@@ -6,6 +6,7 @@ import { channel, context, served, servedContext } from "../../entries/client.ts
 import { gateway, type GatewayLimits } from "../../entries/gateway.ts";
 import { connectPage, type PageOptions } from "../../entries/page.ts";
 import { simulate, type Simulation } from "../../entries/testing.ts";
+import { anyArguments } from "../../sim/workloads/objects/any-arguments.ts";
 import { ACCESS, type Accessible, type ObjectAccess } from "../classes/access.ts";
 import { Network } from "./network.testkit.ts";
 import type { RequestHead } from "../protocol/http.ts";
@@ -50,7 +51,11 @@ class Room {
 }
 
 const keyspaces = {
-  rooms: served(Room, { shards: 1, readOnly: ["count"] }),
+  rooms: served(Room, {
+    shards: 1,
+    readOnly: ["count"],
+    schemas: anyArguments("say", "sayLater", "ponder", "answer"),
+  }),
   forwarded: channel<unknown>({ name: "kvorum:keyspace:rooms:pipes" }),
 };
 const rooms = {

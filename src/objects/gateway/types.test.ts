@@ -308,15 +308,6 @@ test("a view that reads a field which the visitor lacks is reported once", () =>
   });
 });
 
-test("in development, exposed methods that take arguments without a schema are named", () =>
-  simulate(options, async (sim) => {
-    const warn = vi.spyOn(console, "warn").mockReturnValue();
-    onTestFinished(() => warn.mockRestore());
-    const objects = { served: { allow, expose: ["rename", "clear"] } } as const;
-    await sim.spawn("gateway", (db) => gateway(db, { authenticate: () => null, objects })).ready();
-    expect(warn.mock.calls).toEqual([[expect.stringContaining("to rename of Feed")]]);
-  }));
-
 class Counter {
   count = 0;
   hits = 0;

@@ -6,12 +6,14 @@ import { type Opened, openedBy } from "../../client/schema/keyspaces.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { CLASS_OPTIONS, type ClassOptions, Definition, withoutClassOptions } from "../classes/definition.ts";
 import type { TraceHook } from "../classes/telemetry/trace.ts";
-import type { Listed, MethodName, ObjectClass } from "../classes/types.ts";
+import type { Listed, MethodName, NamingSchemas, ObjectClass } from "../classes/types.ts";
 import { DEFAULT_SNAPSHOT_EVERY } from "./follower/snapshots.ts";
 import { ReplicatedKeyspace } from "./keyspace.ts";
 import type { Classes } from "./replica/runner.ts";
 
-export interface ReplicatedOf<T extends object> extends Opened<ReplicatedKeyspace<T>> {
+export interface ReplicatedOf<T extends object, Checked extends string = string> extends Opened<
+  ReplicatedKeyspace<T, Checked>
+> {
   /** The class, and those of the earlier versions. */
   readonly classes: Classes<T>;
 }
@@ -44,18 +46,22 @@ const WITHOUT_LOG: readonly unknown[] = ["gossip", "quorum", "paxos", "etcd"];
 const MAX_STATE_BYTES = 40 * 1024 * 1024;
 
 /** Declares a keyspace of replicated objects, whose callers may call only the listed `methods`. */
-export function replicated<T extends object, Names extends MethodName<T>>(
+export function replicated<
+  T extends object,
+  Names extends MethodName<T>,
+  Checked extends MethodName<T> = never,
+>(
   Class: ObjectClass<T>,
-  options: ReplicatedOptions<NoInfer<T>> & { readonly methods: readonly Names[] },
-): ReplicatedOf<Listed<T, Names>>;
+  options: ReplicatedOptions<NoInfer<T>> & NamingSchemas<Checked> & { readonly methods: readonly Names[] },
+): ReplicatedOf<Listed<T, Names>, Checked>;
 /**
  * Declares a keyspace with named objects of a class. Every process or web page that opens an object holds a
  * copy, and runs all its calls in the order of one log. Methods must be synchronous and deterministic.
  */
-export function replicated<T extends object>(
+export function replicated<T extends object, Checked extends MethodName<T> = never>(
   Class: ObjectClass<T>,
-  options?: ReplicatedOptions<NoInfer<T>>,
-): ReplicatedOf<T>;
+  options?: ReplicatedOptions<NoInfer<T>> & NamingSchemas<Checked>,
+): ReplicatedOf<T, Checked>;
 export function replicated<T extends object>(
   Class: ObjectClass<T>,
   given: ReplicatedOptions<NoInfer<T>> = {},

@@ -58,7 +58,9 @@ const SHARED: Use = { onError: logUnlessMigrated, onDiverged: logDivergence, isS
 /** Lists the keys of logs. */
 class Logs extends Keyspace<KeyOperations> {}
 
-export class ReplicatedKeyspace<T extends object> {
+export class ReplicatedKeyspace<T extends object, Checked extends string = string> {
+  /** Only a type: the methods that have schemas. As a parameter of a method, they keep no two builds apart. */
+  declare readonly "~checked"?: { has(method: Checked): void };
   readonly #caller: Caller;
   readonly #names: Names;
   readonly #classes: Classes<T>;

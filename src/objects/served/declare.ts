@@ -5,29 +5,40 @@ import { type Opened, openedBy } from "../../client/schema/keyspaces.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { promisesOf } from "../../core/replication/replications.ts";
 import { CLASS_OPTIONS, type ClassOptions, Definition, withoutClassOptions } from "../classes/definition.ts";
-import type { AnyDependencies, Listed, MethodName, ObjectClass } from "../classes/types.ts";
+import type { AnyDependencies, Listed, MethodName, NamingSchemas, ObjectClass } from "../classes/types.ts";
 import { ServedKeyspace } from "./keyspace.ts";
 import { HOOKS } from "./options.ts";
 
-export type ServedOf<T, Dependencies extends unknown[] = AnyDependencies> = Opened<
-  ServedKeyspace<T, Dependencies>
->;
+export type ServedOf<
+  T,
+  Dependencies extends unknown[] = AnyDependencies,
+  Checked extends string = string,
+> = Opened<ServedKeyspace<T, Dependencies, Checked>>;
 
 export type ServedOptions<T> = Omit<ClassOptions<T>, "guard"> & OrderedOptions;
 
 /** Declares a keyspace of served objects, whose callers may call only the listed `methods`. */
-export function served<T extends object, Dependencies extends unknown[], Names extends MethodName<T>>(
+export function served<
+  T extends object,
+  Dependencies extends unknown[],
+  Names extends MethodName<T>,
+  Checked extends MethodName<T> = never,
+>(
   Class: new (...dependencies: Dependencies) => T,
-  options: ServedOptions<NoInfer<T>> & { readonly methods: readonly Names[] },
-): ServedOf<Listed<T, Names>, Dependencies>;
+  options: ServedOptions<NoInfer<T>> & NamingSchemas<Checked> & { readonly methods: readonly Names[] },
+): ServedOf<Listed<T, Names>, Dependencies, Checked>;
 /**
  * Declares a keyspace of objects of this class. Each object lives on one of the servers that `serve` the
  * class, and runs its calls there, one at a time.
  */
-export function served<T extends object, Dependencies extends unknown[] = AnyDependencies>(
+export function served<
+  T extends object,
+  Dependencies extends unknown[] = AnyDependencies,
+  Checked extends MethodName<T> = never,
+>(
   Class: new (...dependencies: Dependencies) => T,
-  options?: ServedOptions<NoInfer<T>>,
-): ServedOf<T, Dependencies>;
+  options?: ServedOptions<NoInfer<T>> & NamingSchemas<Checked>,
+): ServedOf<T, Dependencies, Checked>;
 /**
  * Declares such a keyspace in a program that only calls. It needs the type of the class, but not its code.
  */

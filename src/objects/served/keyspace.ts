@@ -83,7 +83,13 @@ interface Target extends ServedCallOptions {
 /** Properties that languages and libraries look for on any object. */
 const isProbe = (name: string): boolean => name === "then" || name === "toJSON" || name in Object.prototype;
 
-export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies> {
+export class ServedKeyspace<
+  T,
+  Dependencies extends unknown[] = AnyDependencies,
+  Checked extends string = string,
+> {
+  /** Only a type: the methods that have schemas. As a parameter of a method, they keep no two builds apart. */
+  declare readonly "~checked"?: { has(method: Checked): void };
   readonly #caller: Caller;
   readonly #names: Names;
   /** Null for a program that only calls. */

@@ -10,6 +10,7 @@ import {
   servedContext,
   table,
 } from "kvorum/client";
+import { z } from "zod";
 
 class Cart {
   items = table({ by: ["name"] });
@@ -59,12 +60,13 @@ class Poll {
 }
 
 const shards = 1;
+const schemas = { vote: z.tuple([z.number()]) };
 export const release = "first";
-export const pollsOf = (deployed) => ({ polls: served(Poll, { shards, release: deployed }) });
+export const pollsOf = (deployed) => ({ polls: served(Poll, { shards, release: deployed, schemas }) });
 export const keyspaces = {
   carts: served(Cart, { shards, release }),
-  rooms: served(Room, { shards, release }),
-  boards: replicated(Poll, { shards, release, snapshotEvery: 4 }),
+  rooms: served(Room, { shards, release, schemas: { post: z.tuple([z.string()]) } }),
+  boards: replicated(Poll, { shards, release, schemas, snapshotEvery: 4 }),
   jobs: queue({ shards }),
   locks: lock({ shards }),
   hits: counter({ shards }),

@@ -24,6 +24,7 @@ import { Mirrors } from "../../../src/objects/state/parts/mirrors.ts";
 import { Part } from "../../../src/objects/state/parts/part.ts";
 import { Deltas } from "../../../src/objects/views/diff.ts";
 import { Views } from "../../../src/objects/views/views.ts";
+import { anyArguments } from "../../../src/sim/workloads/objects/any-arguments.ts";
 import { extent } from "../../extent.ts";
 
 class Canvas {
@@ -67,7 +68,11 @@ class Log {
 }
 
 const keyspaces = {
-  logs: served(Log, { shards: 1, readOnly: ["view"] }),
+  logs: served(Log, {
+    shards: 1,
+    readOnly: ["view"],
+    schemas: anyArguments("add", "addLater", "addAndFail", "addAndYield", "plan"),
+  }),
   served: served(Canvas, { shards: 1 }),
   replicated: replicated(Canvas, { shards: 1 }),
 };

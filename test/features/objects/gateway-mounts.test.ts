@@ -17,6 +17,7 @@ import { served } from "../../../src/entries/client.ts";
 import { createTestEnvironment } from "../../../src/entries/embedded/test-environment.ts";
 import { gateway } from "../../../src/entries/gateway.ts";
 import { connectPage, type PageOptions } from "../../../src/entries/page.ts";
+import { anyArguments } from "../../../src/sim/workloads/objects/any-arguments.ts";
 import { lacks, missing, pathOf } from "../../requirements.ts";
 
 class Tally {
@@ -35,7 +36,9 @@ class Tally {
 
 const environment = await createTestEnvironment();
 afterAll(() => environment.close());
-const db = await environment.connect({ keyspaces: { tallies: served(Tally, { shards: 1 }) } });
+const db = await environment.connect({
+  keyspaces: { tallies: served(Tally, { shards: 1, schemas: anyArguments("add", "large") }) },
+});
 await db.tallies.serve();
 
 const FRIEND = "https://app.example";

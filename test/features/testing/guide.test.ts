@@ -4,6 +4,7 @@ import { context, counter, replicated, served, servedContext } from "kvorum-clie
 import { gateway } from "kvorum-client/gateway";
 import { simulate } from "kvorum/testing";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { z } from "zod";
 import { extent } from "../../extent.ts";
 
 const PAGE = readFileSync(new URL("../../../docs/guides/testing.md", import.meta.url), "utf8");
@@ -89,7 +90,8 @@ class Table {
 }
 
 test("a hand stays hidden", { timeout: 60_000 }, async () => {
-  await simulate({ keyspaces: { tables: served(Table) } }, async ({ spawn, visit, always, until }) => {
+  const tables = served(Table, { schemas: { take: z.tuple([z.string()]) } });
+  await simulate({ keyspaces: { tables } }, async ({ spawn, visit, always, until }) => {
     const servers = ["first", "second"].map((name) =>
       spawn(name, async (db) => {
         await db.tables.serve({ onError: () => {} });

@@ -11,6 +11,7 @@ import { gateway } from "../../../src/entries/gateway.ts";
 import { connectPage } from "../../../src/entries/page.ts";
 import { Requests } from "../../../src/node/requests/requests.ts";
 import { commandCall } from "../../../src/server/http/data/calls.ts";
+import { anyArguments } from "../../../src/sim/workloads/objects/any-arguments.ts";
 import { extent } from "../../extent.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
 import { accessibilityProblems, unlock, useBrowser } from "./browser.testkit.ts";
@@ -228,7 +229,7 @@ test("a served object is called, and shows its visitors, recent calls, work and 
       return this.loaves;
     }
   }
-  const keyspaces = { ovens: served(Oven, { shards: 1 }) };
+  const keyspaces = { ovens: served(Oven, { shards: 1, schemas: anyArguments("bake") }) };
   const db = await connect(`kvorum://${node.server.addresses.resp}`, { keyspaces, ensure: true });
   const server = await db.ovens.serve({ ttl: 10_000 });
   const site = createServer().listen(0, "127.0.0.1");

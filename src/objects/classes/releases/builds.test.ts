@@ -5,6 +5,7 @@ import { extent } from "../../../../test/extent.ts";
 import { served, servedContext } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
+import { anyArguments } from "../../../sim/workloads/objects/any-arguments.ts";
 
 class First {
   lines: string[] = [];
@@ -58,7 +59,7 @@ function keyspacesOf(build: Build) {
     shards: 1,
     version,
     release: isUnnamed ? undefined : release,
-    schemas: { sell: z.tuple([kindOf(build)]) },
+    schemas: { ...anyArguments("note", "hold"), sell: z.tuple([kindOf(build)]) },
   };
   const Class = (adds ? Second : First) as typeof Second;
   return { shows: served(Class, options), tours: served(Class, options) };

@@ -1,16 +1,17 @@
 /** Releases side by side that differ only where no source shows it, and one source from two compilers. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { expectOutput } from "../../../../test/output.ts";
 import { GRACE_MS, SERVES } from "../../../api/objects/published.ts";
 import { context, replicated, served, servedContext } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
 import { keepCalls } from "../../../entries/page.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
+import { anyArguments } from "../../../sim/workloads/objects/any-arguments.ts";
 import { ReplicatedAccess } from "../../replicated/access.ts";
 import { ACCESS } from "../access.ts";
 import { MAX_HISTORY_ITEMS } from "./pruning.ts";
 import { published, Publisher } from "./published.ts";
+import type { Schemas } from "../types.ts";
 import { idOfCode } from "./release.ts";
 
 const classOf = (mark: string) =>
@@ -38,9 +39,13 @@ const classOf = (mark: string) =>
     }
   };
 
-type Options = { release?: string; version?: number; schemas?: object };
+type Options = {
+  release?: string;
+  version?: number;
+  schemas?: Schemas<{ post(entry: { text: string }): void }>;
+};
 const declare = (Class: ReturnType<typeof classOf>, options: Options = {}) => ({
-  rooms: served(Class, { shards: 1, readOnly: ["shape"], ...options }),
+  rooms: served(Class, { shards: 1, readOnly: ["shape"], schemas: anyArguments("post"), ...options }),
   boards: replicated(Class, { shards: 1, ...options }),
 });
 const named = (release: string) => declare(classOf(release), { release });
@@ -169,7 +174,6 @@ test.each([
   ["2", "1", [], [{ code: "incompatible" }]],
 ])("a kept call of release %s that release %s restores leaves %j", (from, to, lines, failures) =>
   play(async ({ sim, spawn }) => {
-    expectOutput(/pages can send any arguments to post /);
     const objects = { rooms: { expose: ["post"], allow: () => true } } as const;
     const start = async (release: string) => {
       await sim.sleep(1000);

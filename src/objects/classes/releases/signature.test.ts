@@ -5,6 +5,7 @@ import { context, replicated, served, servedContext } from "../../../entries/cli
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
 import { SimulatedCluster } from "../../../sim/simulated-cluster.ts";
+import { anyArguments } from "../../../sim/workloads/objects/any-arguments.ts";
 import { ReplicatedAccess } from "../../replicated/access.ts";
 import { GRACE_MS } from "../../../api/objects/published.ts";
 
@@ -85,19 +86,21 @@ class Sender {
 }
 
 const options = { shards: 1, readOnly: ["preview"] } as const;
+const oldSchemas = anyArguments("post", "postWith");
+const newSchemas = { ...oldSchemas, ...anyArguments("whisper", "postMany") };
 const OLD = {
   rooms: served(ServedBefore, {
     ...options,
-    schemas: { keep: z.tuple([z.string(), z.object({ pinned: z.boolean().optional() })]) },
+    schemas: { ...oldSchemas, keep: z.tuple([z.string(), z.object({ pinned: z.boolean().optional() })]) },
   }),
-  boards: replicated(Before, { shards: 1 }),
+  boards: replicated(Before, { shards: 1, schemas: oldSchemas }),
 };
 const NEW = {
   rooms: served(ServedAfter, {
     ...options,
-    schemas: { keep: z.tuple([z.string(), z.object({ onlyFor: z.string().optional() })]) },
+    schemas: { ...newSchemas, keep: z.tuple([z.string(), z.object({ onlyFor: z.string().optional() })]) },
   }),
-  boards: replicated(After, { shards: 1 }),
+  boards: replicated(After, { shards: 1, schemas: newSchemas }),
   senders: served(Sender, { shards: 1 }),
 };
 type Sim = Simulation<typeof NEW>;

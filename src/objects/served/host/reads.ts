@@ -18,7 +18,7 @@ import { readingSource } from "../streams/sources.ts";
 import { waitOfRead } from "../tables/unbuilt-index.ts";
 import { Feeds } from "../views/feeds.ts";
 import { Run } from "../owner/run.ts";
-import type { CallTask } from "../owner/tasks.ts";
+import { type CallTask, checkCall } from "../owner/tasks.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { Activation } from "./activation.ts";
 
@@ -80,7 +80,7 @@ async function read(activation: Activation, task: CallTask): Promise<Answer | nu
   run.isReadOnly = true;
   let outcome: Applied;
   try {
-    host.definition.checkMethod(method);
+    checkCall(host.definition, task);
     run.setCaller(task.request);
     if (host.definition.isStream(method))
       return host.streams.open(task, loaded, () => readingSource(loaded, task, run));

@@ -20,7 +20,7 @@ import type { Activation } from "./activation.ts";
 import type { ObjectGrants } from "./grants.ts";
 import { endingsOwed, Erasure } from "../owner/erasure.ts";
 import { Run } from "../owner/run.ts";
-import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
+import { type CallTask, checkCall, methodOf, type Task } from "../owner/tasks.ts";
 import { actOn } from "./retries.ts";
 
 /** A shorter run is not worth the commit that tells operators of it. */
@@ -230,7 +230,7 @@ export class TaskRunner {
       const refused = answer === null ? refusalOf(definition, loaded.state, task.request) : null;
       if (refused !== null) answer = threw(errorFor(task, refused, host));
       if (answer === null && kind === "call" && definition.isStream(method)) {
-        definition.checkMethod(method);
+        checkCall(definition, task);
         const call = {
           id: task.id,
           method,
@@ -283,7 +283,7 @@ export class TaskRunner {
       tables?.triggers.resume(true);
       return unchanged(JSON.stringify([...(tables?.declared.keys() ?? [])]));
     }
-    this.#object.host.definition.checkMethod(method);
+    checkCall(this.#object.host.definition, task);
     run.setCaller(task.request);
     run.setKey(task.key);
     task.hasRun = true;

@@ -19,6 +19,7 @@ import {
 } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
+import { anyArguments } from "../../../sim/workloads/objects/any-arguments.ts";
 
 const sleep = (duration: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, duration));
 
@@ -91,7 +92,7 @@ class Order {
 const one = { shards: 1 };
 const keyspaces = {
   orders: served(Order, { ...one, endings: { _nothing: "_onEnded" } }),
-  accounts: served(Account, { ...one, readOnly: ["total"] }),
+  accounts: served(Account, { ...one, readOnly: ["total"], schemas: anyArguments("add") }),
   unserved: served(Account, one),
   tallies: replicated(Tally, one),
   counts: counter(one),

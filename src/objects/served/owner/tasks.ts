@@ -5,6 +5,7 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import type { Definition } from "../../classes/definition.ts";
 import type { MethodMetrics } from "../../classes/telemetry/metrics.ts";
 import type { TracedEnd } from "../../classes/telemetry/trace.ts";
+import { isVisit } from "../../classes/visit-calls.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
 import type { DueIndex } from "../schedule/due-index.ts";
 import type { Grant } from "../capacity/pool.ts";
@@ -14,7 +15,7 @@ import type { SocketConnection, SocketHook } from "./socket-connection.ts";
 import type { Backend } from "../base/backend.ts";
 import type { IdempotencyKey } from "../storage/kept-replies.ts";
 import type { CallIdentity } from "../storage/replies.ts";
-import type { Timer } from "../timers/table.ts";
+import { NO_ARGUMENTS, type Timer } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
 
 export interface Measurement {
@@ -148,6 +149,16 @@ export interface ObjectHost extends Backend {
 const TASK_BYTES = 256;
 
 export const callId = (origin: string, sequence: number): string => `${origin} ${sequence}`;
+
+/**
+ * Throws a definite `bad-request` unless the call may reach its method. A gateway has checked a visitor's arguments, but
+ * perhaps with another build.
+ */
+export function checkCall(definition: Definition, { request, origin, args }: CallTask): void {
+  definition.checkMethod(request.method);
+  if (request.caller !== undefined && !isVisit(origin))
+    definition.checkVisitorCall(request.method, args!.length > NO_ARGUMENTS.length);
+}
 
 export function callTask(from: string, request: Request, now: Millis, definition: Definition): CallTask {
   const { kind, sequence, acknowledged, stamp, args, method } = request;

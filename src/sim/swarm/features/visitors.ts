@@ -5,7 +5,7 @@
 import { replicated, type ReplicatedOf } from "../../../objects/replicated/declare.ts";
 import { served, type ServedOf } from "../../../objects/served/declare.ts";
 import { Browser } from "../../workloads/objects/browser.ts";
-import { drawTraits, Site, TABLE } from "../../workloads/objects/site.ts";
+import { drawTraits, Site, TABLE, tableSchemas } from "../../workloads/objects/site.ts";
 import { nextRelease, type ServedTable, Table } from "../../workloads/objects/table.ts";
 import { VisitorsEnd } from "../../workloads/objects/visitors-end.ts";
 import { type KeyspaceName, type SwarmContext, sleep, until } from "../scene.ts";
@@ -31,8 +31,11 @@ export function useGateways(
   // The names are drawn, so the types take `a` for the served keyspace.
   const keyspacesOf = (isNext: boolean) =>
     ({
-      [one]: served(isNext ? nextRelease(Class) : Class, site.classOptions()),
-      [other]: replicated(isNext ? nextRelease(Table) : Table, { snapshotEvery: 12 }),
+      [one]: served(isNext ? nextRelease(Class) : Class, site.classOptions(isNext)),
+      [other]: replicated(isNext ? nextRelease(Table) : Table, {
+        snapshotEvery: 12,
+        schemas: tableSchemas(isNext),
+      }),
     }) as { a: ServedOf<ServedTable, []>; b: ReplicatedOf<Table> };
   const gateways = [false, site.has("deploy")].map((isNext, at) =>
     team.spawn(keyspacesOf(isNext), async (db) => {

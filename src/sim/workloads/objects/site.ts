@@ -2,6 +2,7 @@
  * The application that simulated visitors use: its users, their rights, its callbacks, and the record for the
  * checker.
  */
+import type { Schemas } from "../../../objects/classes/types.ts";
 import type { StandardSchema } from "../../../client/schema/standard-schema.ts";
 import { type Gateway, gateway } from "../../../objects/gateway/gateway.ts";
 import type { LoginRequest, Visitor } from "../../../objects/gateway/options.ts";
@@ -15,11 +16,12 @@ import {
 } from "../../checkers/features/visitors.ts";
 import type { Verdict } from "../../checkers/verdict.ts";
 import type { SimulatedRandom } from "../../simulated-random.ts";
+import { anyArguments } from "./any-arguments.ts";
 import { below, pick, sleep } from "./journal.ts";
 import { CALLBACK_TIMEOUT_MS, drawWay, misbehave, Misbehaviour, privateError } from "./misbehaviour.ts";
 import type { Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
-import type { Table, TableShape } from "./table.ts";
+import type { Table, ServedTable, TableShape } from "./table.ts";
 
 /** Each run has about half of these, since all together would leave few calls that succeed. */
 const TRAITS = [
@@ -54,6 +56,8 @@ export interface Setting {
 export const TABLE = "table";
 export const USERS = ["ada", "bob", "eve"];
 const METHODS = ["play", "upload", "playAndThrow", "playAndMisbehave", "setRight"];
+export const tableSchemas = (isNext: boolean): Schemas<Table> =>
+  anyArguments(...METHODS, ...(isNext ? ["whisper"] : []));
 const RENEW_EVERY_MS = 2_000;
 /** How long a login or a right may outlast its end. */
 export const GRACE_MS = RENEW_EVERY_MS + 100;
@@ -143,8 +147,9 @@ export class Site {
   }
 
   /** Options of the served class. Those of a replicated one have to be deterministic. */
-  classOptions(): { readonly schemas: { readonly play: StandardSchema<never> } } {
-    return { schemas: { play: this.#schema("schema of a method") as StandardSchema<never> } };
+  classOptions(isNext: boolean): { readonly schemas: Schemas<ServedTable> } {
+    const play = this.#schema("schema of a method") as StandardSchema<unknown, never>;
+    return { schemas: { ...tableSchemas(isNext), ...anyArguments("watch"), play } };
   }
 
   serverOptions(): ObjectServerOptions<[]> {

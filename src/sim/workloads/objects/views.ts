@@ -24,6 +24,7 @@ import {
 } from "../../checkers/features/views.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import type { Simulation } from "../../testing/types.ts";
+import { anyArguments } from "./any-arguments.ts";
 import { below, pick, sleep } from "./journal.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
@@ -218,7 +219,9 @@ class Reader {
 
 export function namedViews(options: SimulationOptions): ObjectWorkload<Keyspaces> {
   const choice = checkedChoice(options) as { readonly replication: "raft" };
-  const releases = [Channel, NextChannel].map((Class) => ({ sim: served(Class, choice) }) as Keyspaces);
+  const releases = [Channel, NextChannel].map(
+    (Class) => ({ sim: served(Class, { ...choice, schemas: anyArguments("act") }) }) as Keyspaces,
+  );
   const seen: SeenView[] = [];
   let log: readonly ChannelChange[] | undefined;
   let isDeploying = false;

@@ -12,7 +12,7 @@ import type { SimulatedProcess, Simulation } from "../../testing/types.ts";
 import { Browser } from "./browser.ts";
 import { below, sleep } from "./journal.ts";
 import type { ObjectWorkload } from "./recorder.ts";
-import { drawTraits, Site, TABLE, type TableGateway } from "./site.ts";
+import { drawTraits, Site, TABLE, type TableGateway, tableSchemas } from "./site.ts";
 import { nextRelease, ServedTable, Table } from "./table.ts";
 import { VisitorsEnd } from "./visitors-end.ts";
 
@@ -44,10 +44,13 @@ export function visitors(options: SimulationOptions): ObjectWorkload<Keyspaces> 
     const migrate = own.misbehaviour.wrap("migrate", () => undefined);
     const sim = served(isNext ? nextRelease(ServedTable) : ServedTable, {
       ...choice,
-      ...own.classOptions(),
+      ...own.classOptions(isNext),
       ...(isNext && below(3) === 0 && { version: 2, migrations: { 2: migrate } }),
     });
-    const keyspaces = { sim, copies: replicated(isNext ? nextRelease(Table) : Table, COPIES) };
+    const keyspaces = {
+      sim,
+      copies: replicated(isNext ? nextRelease(Table) : Table, { ...COPIES, schemas: tableSchemas(isNext) }),
+    };
     const hasBegun = (): boolean => !isNext || isDeploying;
     const start = <T>(name: string, main: (db: Database<Keyspaces>) => Promise<T>): SimulatedProcess<T> =>
       spawn(

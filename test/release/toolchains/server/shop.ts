@@ -85,6 +85,9 @@ export const keyspaces = {
   shops: served(Shop, {
     shards: 1,
     classes: { Item, Refund, Coupon },
+    schemas: {
+      buy: { "~standard": { version: 1, vendor: "shop", validate: (value) => ({ value: value as never }) } },
+    },
     release: String(EDITION),
     version: EDITION,
     migrations: EDITION > 1 ? { 2: (old: Shop, migratedFrom) => ({ items: old.items, migratedFrom }) } : {},
