@@ -39,7 +39,13 @@ const app = gateway(db, {
       allow: (_player, table) => /^[\w-]{1,40}$/.test(table),
       view: "view",
       // A page's state is the place of the card that its player is touching.
-      presence: { join: "join", leave: "leave", state: z.int().nullable(), events: z.enum(REACTIONS) },
+      presence: {
+        show: ({ id }) => ({ id }),
+        join: "join",
+        leave: "leave",
+        state: z.int().nullable(),
+        events: z.enum(REACTIONS),
+      },
     },
   },
 });

@@ -4,14 +4,18 @@
  *
  * A new tag would change the meaning of logged calls, so further types use contents that `richJson` refuses:
  * `{"$bytes":["Float32Array","AACAPw=="]}` and `{"$map":{"class":"Card","fields":{…}}}`. In the result of a method,
- * an instance that has a `toJSON` also has `"toJSON":true`, so that a gateway without its class does not send its
- * fields.
+ * an instance that has or may have a `toJSON` also has `"toJSON":true`, so that a gateway of 1.4.0 without its class
+ * does not send its fields.
+ *
+ * An instance of a class that this build does not declare is a plain object, but keeps the name of its class in all
+ * but arguments, whose receiver would refuse it. So no gateway takes it for plain data.
  */
 import { isPlain } from "../../client/schema/canonical-json.ts";
 import { restored, TAG } from "../../client/schema/rich-json.ts";
 import { dropPromises } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { refusal } from "../state/errors.ts";
+import { undeclaredClassOf } from "../state/parts/part.ts";
 import {
   base64Text,
   binaryTypeOf,
@@ -30,7 +34,12 @@ import {
   unstorable,
   utf8Length,
 } from "../state/values/storable.ts";
-import { NO_CLASSES, repeatsClass, type ValueClasses } from "../state/values/value-classes.ts";
+import {
+  NO_CLASSES,
+  repeatsClass,
+  undeclaredNames,
+  type ValueClasses,
+} from "../state/values/value-classes.ts";
 
 export const DEFAULT_MAX_ARGUMENT_BYTES = 256 * 1024;
 
@@ -46,10 +55,6 @@ export const encodeResult = (result: unknown, maxBytes: number, classes = NO_CLA
   result === undefined && maxBytes >= UNDEFINED_TEXT.length
     ? UNDEFINED_TEXT
     : encode(result, "result", maxBytes, classes, ["result"], true);
-
-/** The names of the classes in a result whose instances have a `toJSON`. */
-export const classesWithToJson = (result: string): string[] =>
-  Array.from(result.matchAll(/\{"\$map":\{"class":"([^"]+)","toJSON":true,/g), (match) => match[1]!);
 
 /** Encodes a value of any size. Throws a definite `invalid-value`. */
 export const encodeValue = (value: unknown, classes = NO_CLASSES): string =>
@@ -83,7 +88,7 @@ export function revived(json: unknown, classes: ValueClasses, isStrict: boolean)
     const prototype = classes.prototypeOf(name);
     if (prototype !== undefined) return Object.setPrototypeOf(instance, prototype) as object;
     if (isStrict) throw new Error(`the option classes lacks ${name}`);
-    classes.onUndeclared(instance, name);
+    undeclaredNames.set(instance, name);
     return instance;
   });
 }
@@ -169,9 +174,11 @@ function encode(
           ([name, each]) => `${JSON.stringify(escape + name)}:${member(name, each)}`,
         );
         const fields = `${counted("{")}${members.join(",")}}`;
-        const name = classes.nameOf(value);
+        const declared = classes.nameOf(value);
+        const name = declared ?? (what === "result" ? undeclaredClassOf(value) : undefined);
         if (name === undefined) return fields;
-        const mark = marksToJson && "toJSON" in Object.getPrototypeOf(value) ? `"toJSON":true,` : "";
+        const isMarked = marksToJson && (declared === undefined || "toJSON" in Object.getPrototypeOf(value));
+        const mark = isMarked ? `"toJSON":true,` : "";
         return `{"$map":{"class":"${name}",${mark}"fields":${fields}}}`;
       }
     }

@@ -8,7 +8,7 @@ import { plural } from "../../core/text/plural.ts";
 import { ACCESS, type AccessCall, type Accessible, type ObjectAccess } from "../classes/access.ts";
 import { isAllowed } from "../classes/allow.ts";
 import { type Definition, schemaAdvice } from "../classes/definition.ts";
-import { classesWithToJson, decodeValue, encodeArguments } from "../classes/encoding.ts";
+import { decodeValue, encodeArguments } from "../classes/encoding.ts";
 import { contained } from "../state/calls/floating.ts";
 import { kindOfMethod, type Method } from "../state/values/inspect.ts";
 import { utf8Length } from "../state/values/storable.ts";
@@ -133,18 +133,10 @@ export class Exposed {
     });
   }
 
-  /** A result or an item, as its page gets it. Throws what a `toJSON` throws, and if the gateway lacks one. */
+  /** A result or an item, as its page gets it. Throws as `Instances.copy`. */
   wireOf(encoded: string): Wire {
-    const { classes } = this.definition;
-    const value = decodeValue(encoded, classes);
-    if (!encoded.includes('{"class":')) return toWire(value);
-    for (const name of classesWithToJson(encoded))
-      if (!("toJSON" in (classes.prototypeOf(name) ?? {})))
-        throw new KvorumError(
-          "bad-request",
-          `The result has an instance of ${name}, whose toJSON the gateway lacks. List that class in the option classes here too.`,
-        );
-    return toWire(this.copy(value));
+    const value = decodeValue(encoded, this.definition.classes);
+    return toWire(encoded.includes('{"class":') ? this.copy(value) : value);
   }
 
   readonly copy = (value: unknown) => contained("toJSON", this.#report, () => this.instances.copy(value));

@@ -300,7 +300,9 @@ type Having<Fields extends PropertyKey, Answer = Record<Fields, unknown> | null 
   ? unknown
   : Answer | Promise<Answer>;
 
-type Returned<F> = F extends (...args: never[]) => infer Result ? Received<Result> : never;
+type Returned<F, Root = never> = F extends (...args: never[]) => infer Result
+  ? Received<Result, Root>
+  : never;
 
 type Accepted<Given, Option extends string> = Given extends {
   readonly presence: { readonly [Name in Option]: StandardSchema<infer _In, infer Out> };
@@ -308,18 +310,18 @@ type Accepted<Given, Option extends string> = Given extends {
   ? Out
   : never;
 
-interface NamedShape<Method, Declared, Schema = SchemaIn<Declared>> {
-  readonly view: Method extends (...args: never[]) => infer Result ? Received<Awaited<Result>> : never;
+interface NamedShape<T, Method, Declared, Schema = SchemaIn<Declared>> {
+  readonly view: Method extends (...args: never[]) => infer Result ? Received<Awaited<Result>, T> : never;
   readonly args: Schema extends StandardSchema ? InputOf<Schema> : undefined;
   readonly isList: Declared extends Paged<unknown> ? true : false;
 }
 
 interface Shape<T, Given> {
   readonly views: Given extends { readonly views: infer Views }
-    ? { readonly [Name in keyof Views & keyof T]: NamedShape<T[Name], Views[Name]> }
+    ? { readonly [Name in keyof Views & keyof T]: NamedShape<T, T[Name], Views[Name]> }
     : object;
   readonly view: Given extends { readonly view: infer View }
-    ? Returned<View extends keyof T ? T[View] : View>
+    ? Returned<View extends keyof T ? T[View] : View, T>
     : undefined;
   readonly methods: Pick<
     T,
@@ -327,7 +329,7 @@ interface Shape<T, Given> {
   >;
   readonly visitor: Given extends { readonly presence: { readonly show: infer Show } }
     ? Returned<Show>
-    : { readonly id: string };
+    : object;
   readonly state: Accepted<Given, "state">;
   readonly event: Accepted<Given, "events">;
 }

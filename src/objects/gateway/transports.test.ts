@@ -62,7 +62,13 @@ const rooms = {
   expose: ["say", "sayLater", "count", "ponder", "answer", "erase"],
   allow: () => true,
   view: ({ lines }: { readonly lines: readonly string[] }) => lines,
-  presence: { state: z.number(), events: z.string(), join: "join", leave: "leave" },
+  presence: {
+    show: ({ id }: { id: string }) => ({ id }),
+    state: z.number(),
+    events: z.string(),
+    join: "join",
+    leave: "leave",
+  },
 } as const;
 
 /** Its followers show no change while `lag.isOn`, as when the object's server is slow to tell them. */

@@ -75,7 +75,7 @@ const keyspaces = { served: served(Feed, declared), replicated: replicated(Proje
 const options = { keyspaces, seed: 1, faults: [], nodes: 1 };
 const allow = (): boolean => true;
 
-test("declared getters are plain values, and the types of views and predictions have exactly those", () => {
+test("the getters that a toJSON returns are plain values, and the types of views and predictions have exactly those", () => {
   const RATE = 2;
   class Bill {
     readonly count: number = 3;
@@ -119,7 +119,25 @@ test("declared getters are plain values, and the types of views and predictions 
   });
 });
 
-test("where getters are declared, an instance with others is refused in views, results and items", () => {
+test("the types refuse an instance that has methods or private members but no toJSON, and no plain data", () => {
+  expectTypeOf<Received<Account>>().toEqualTypeOf<{ readonly name: string; readonly initial: string }>();
+  expectTypeOf<Received<Issue[]>[0]>().toHaveProperty("~refused");
+  class Locked {
+    protected readonly code = 1;
+  }
+  expectTypeOf<Received<{ toJSON(): Locked }>>().toHaveProperty("~refused");
+  expectTypeOf<Received<Project, Project>>().toHaveProperty("issues");
+  interface Tree {
+    readonly children: readonly Tree[];
+    readonly parent?: Tree;
+    readonly kind?: never;
+    readonly extra: Readonly<Record<string, unknown>>;
+  }
+  expectTypeOf<Received<Tree>>().toExtend<Tree>();
+  expectTypeOf<Received<{ a: 1 } & { b: 2 }>>().toEqualTypeOf<{ readonly a: 1; readonly b: 2 }>();
+});
+
+test("an instance without a toJSON is refused in views, results and items", () => {
   const feeds = served(Feed, declared);
   return simulate({ ...options, keyspaces: { feeds } }, async (sim) => {
     const errors: string[] = [];
@@ -140,7 +158,7 @@ test("where getters are declared, an instance with others is refused in views, r
       () => page.feeds.get("f", "first").read(),
     ]) {
       await expect(ask()).rejects.toMatchObject({ code: "internal" });
-      expect(errors.splice(0).join()).toContain("Issue has getters (label, secret)");
+      expect(errors.splice(0).join()).toContain("An instance of Issue cannot reach a page");
     }
     expect(frames.join()).not.toMatch(/hunter2|secret/);
   });
@@ -198,16 +216,13 @@ test("after a rollback, no view shows the fields of an instance whose class the 
   });
 });
 
-test("a result whose toJSON the gateway lacks fails, and one without a toJSON arrives as its fields", () => {
+test("a result whose toJSON the gateway lacks fails, and its call has run", () => {
   class Office {
     account(): Account {
       return new Account();
     }
-    numbered(): Numbered {
-      return new Numbered();
-    }
   }
-  const offices = served(Office, { shards: 1, classes: { Account, Numbered } });
+  const offices = served(Office, { shards: 1, classes: { Account } });
   return simulate({ ...options, keyspaces: { offices } }, async (sim) => {
     const errors: string[] = [];
     await sim.spawn("server", (db) => db.offices.serve()).ready();
@@ -217,7 +232,7 @@ test("a result whose toJSON the gateway lacks fails, and one without a toJSON ar
         gateway(db, {
           authenticate: () => ({ id: "ada" }),
           onError: ({ message }) => errors.push(message),
-          objects: { offices: { allow, expose: ["account", "numbered"] } },
+          objects: { offices: { allow, expose: ["account"] } },
         }),
       { keyspaces: { offices: served(Office, { shards: 1 }) } },
     );

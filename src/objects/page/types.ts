@@ -12,17 +12,17 @@ export interface ReplyStream<Item> extends AsyncIterableIterator<Item> {
 /** The exposed methods. They reject with a `PageError`. */
 export type PageCalls<Methods> = {
   readonly [Name in keyof Methods]: Methods[Name] extends (...args: infer Args) => infer Result
-    ? (...args: Args) => ReplyOf<Result>
+    ? (...args: Args) => ReplyOf<Result, Methods>
     : never;
 };
 
-type ReplyOf<Result> = 0 extends 1 & Result
+type ReplyOf<Result, Root> = 0 extends 1 & Result
   ? Promise<Result>
   : [Result] extends [never]
     ? Promise<never>
     : [Result] extends [AsyncIterable<infer Item>]
-      ? ReplyStream<Received<Item>>
-      : Promise<Received<Awaited<Result>>>;
+      ? ReplyStream<Received<Item, Root>>
+      : Promise<Received<Awaited<Result>, Root>>;
 
 export interface ObjectSnapshot<S extends ObjectShape = ObjectShape> {
   /**

@@ -28,29 +28,46 @@ export interface AppType<Shapes = unknown> {
 
 export type ShapesOf<App extends AppType> = NonNullable<App["~shapes"]>;
 
-/** A value as it reaches a page: read-only, as its `toJSON` has chosen, and without the methods of its classes. */
-export type Received<T> = T extends string | number | bigint | boolean | Date | ArrayBufferView
+/**
+ * A value as it reaches a page: read-only, and as its `toJSON` has chosen. `Root` is the object's own class, which
+ * passes without one, since `{ ...this }` has the same type as `this`.
+ */
+export type Received<T, Root = never> = T extends string | number | bigint | boolean | Date | ArrayBufferView
   ? T
   : T extends { toJSON(...args: never[]): infer Chosen }
     ? 0 extends 1 & Chosen
-      ? Members<T>
+      ? Members<T, Root, T>
       : [Chosen] extends [T]
-        ? Members<T>
-        : Received<Chosen>
-    : Members<T>;
+        ? Members<T, Root, T>
+        : Received<Chosen, Root>
+    : Members<T, Root, Root>;
 
-type Members<T> =
+type Members<T, Root, Passing> =
   T extends ReadonlyMap<infer Key, infer Value>
-    ? ReadonlyMap<Received<Key>, Received<Value>>
+    ? ReadonlyMap<Received<Key, Root>, Received<Value, Root>>
     : T extends ReadonlySet<infer Member>
-      ? ReadonlySet<Received<Member>>
+      ? ReadonlySet<Received<Member, Root>>
       : T extends readonly unknown[]
-        ? { readonly [Index in keyof T]: Received<T[Index]> }
+        ? { readonly [Index in keyof T]: Received<T[Index], Root> }
         : T extends object
-          ? Fields<T>
+          ? (T extends Passing ? true : IsData<T>) extends true
+            ? Fields<T, Root>
+            : InstanceNeedsToJSON
           : T;
 
-type Fields<T> = { readonly [Name in keyof T as IfData<T[Name], Name>]: Received<T[Name]> };
+/** Only a method or a private member tells the type of an instance from that of plain data. */
+type IsData<T> = [Pick<T, keyof T>, MethodsOf<T>] extends [T, Record<keyof MethodsOf<T>, never>]
+  ? true
+  : false;
+
+type MethodsOf<T> = { [Name in keyof T as [IfData<T[Name], Name>] extends [never] ? Name : never]: T[Name] };
+
+/** Stands in the place of what a gateway refuses, so that the compiler's error says why. */
+interface InstanceNeedsToJSON {
+  readonly "~refused": "Give its class a toJSON. If this is a spread of `this`, declare the parameter `this: YourClass`.";
+}
+
+type Fields<T, Root> = { readonly [Name in keyof T as IfData<T[Name], Name>]: Received<T[Name], Root> };
 
 type IfData<Value, Name> = 0 extends 1 & Value
   ? Name

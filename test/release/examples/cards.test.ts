@@ -16,7 +16,13 @@ test("a turn lasts a minute whoever joins or leaves, and a player who reloads ke
       await db.tables.serve();
       return gateway(db, {
         authenticate: ({ token }) => ({ id: token, name: token }),
-        objects: { tables: { allow: () => true, view: "view", presence: { join: "join", leave: "leave" } } },
+        objects: {
+          tables: {
+            allow: () => true,
+            view: "view",
+            presence: { show: ({ id }) => ({ id }), join: "join", leave: "leave" },
+          },
+        },
       });
     });
     await server.ready();

@@ -97,7 +97,7 @@ async function expectShop(
   expect(streamed).toStrictEqual(view.items);
   expect(output()).not.toContain("kvorum: ");
   await expect(shop.call.coupon()).rejects.toMatchObject({ code: "internal" });
-  await expect.poll(output).toContain("has getters (signature)");
+  await expect.poll(output).toContain("An instance of Coupon cannot reach a page");
 }
 
 test

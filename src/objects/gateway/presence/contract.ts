@@ -11,7 +11,7 @@ export interface PresenceOptions<T = Record<string, () => void>, V = { readonly 
    * joins no room.
    */
   readonly views?: readonly MethodName<T>[];
-  /** What the others see of a visitor. Default: `{ id }`. */
+  /** What the others see of a visitor. Default: nothing, not even the `id`. */
   readonly show?: (visitor: V) => unknown;
   /** The schema of what a page may announce about itself, such as its cursor. Default: nothing. */
   readonly state?: StandardSchema;

@@ -49,7 +49,13 @@ async function meet(sim: Simulation<Keyspaces>) {
           rooms: {
             allow: () => true,
             view: "view",
-            presence: { state: z.number(), events: z.string(), join: "enter", leave: "exit" },
+            presence: {
+              show: ({ id }) => ({ id }),
+              state: z.number(),
+              events: z.string(),
+              join: "enter",
+              leave: "exit",
+            },
           },
         },
       }),
@@ -82,7 +88,7 @@ const story =
     );
 
 test(
-  "announced states and events reach other gateways without a write, and reveal only the visitor's id",
+  "announced states and events reach other gateways without a write, and reveal only what show returns",
   story(async ({ ada, bob, sleep, enter, second }) => {
     const writes = vi.spyOn(Caller.prototype, "write");
     onTestFinished(() => writes.mockRestore());

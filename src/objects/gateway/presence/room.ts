@@ -40,6 +40,8 @@ interface LocalPage {
   grace: TimerHandle | null;
 }
 
+/** What is shown of a visitor without `show`. An object, since pages of 1.4.0 read its `id`. */
+const NOTHING = {};
 const JOINED = Promise.resolve();
 const ignore = (): void => undefined;
 
@@ -144,7 +146,7 @@ export class SharedRoom implements Room {
 
   onItem(peer: string, item: RoomItem): void {
     if (item[0] === "event") return this.listener?.onEvent(item[2], fromWire(item[3]));
-    if (item[0] === "set") this.#roster.set(peer, { since: item[2], present: fromWire(item[3]) as Present });
+    if (item[0] === "set") this.#roster.set(peer, { since: item[2], present: this.#presentOf(item[3]) });
     else if (item[0] === "delete") this.#roster.delete(peer, item[2]);
     else if (item[0] === "close") this.#roster.close(peer);
     else if (item[0] === "open" || item[0] === "have") {
@@ -187,7 +189,13 @@ export class SharedRoom implements Room {
 
   #shownOf(visitor: { readonly id: string }): unknown {
     const show = this.#host.options?.show;
-    return show === undefined ? { id: visitor.id } : copyOfShown(show(visitor));
+    return show === undefined ? NOTHING : copyOfShown(show(visitor));
+  }
+
+  /** Another gateway may be of a build that shows what this one does not. */
+  #presentOf(wire: Wire): Present {
+    const present = fromWire(wire) as Present;
+    return this.#host.options?.show === undefined ? { ...present, visitor: NOTHING } : present;
   }
 
   #show({ isShown, entry }: LocalPage): void {

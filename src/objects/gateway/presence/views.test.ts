@@ -39,6 +39,7 @@ const authenticate = ({ token }: { token: string }) => ({ id: token });
 const views = { seat: true, echo: z.string(), seated: true } as const;
 const presence = {
   views: ["seat", "echo"],
+  show: ({ id }: Visitor) => ({ id }),
   state: z.string(),
   events: z.string(),
   join: "enter",

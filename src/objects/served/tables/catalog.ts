@@ -17,7 +17,6 @@ import { stepsFor } from "../../state/steps.ts";
 import { utf8Length } from "../../state/values/storable.ts";
 import type { Backend } from "../base/backend.ts";
 import { badRequest, entriesOf } from "./order.ts";
-import { rowClasses } from "./row-classes.ts";
 
 export const MAX_ROW_BYTES = 256 * 1024;
 const COLLECTION = /"\$(map|set)":\[/;
@@ -119,7 +118,7 @@ export function dropTables(stored: StoredTables, dropped: readonly StoredTable[]
 
 export function encodeRow({ definition, directory }: Backend, name: string, row: unknown): string {
   if (row === undefined) throw badRequest(`A row of ${name} cannot be undefined. Use delete(key).`);
-  const text = rowText(definition.version, encodeValue(row, rowClasses(definition.classes)));
+  const text = rowText(definition.version, encodeValue(row, definition.classes));
   if (COLLECTION.test(text))
     for (const { object } of contentsOf(row))
       if ((object instanceof Map || object instanceof Set) && Object.keys(object).length > 0)
@@ -139,7 +138,7 @@ export function decodeRow(
   { migrations }: Pick<TableDeclaration, "migrations">,
   text: string,
 ): unknown {
-  const classes = rowClasses(definition.classes);
+  const { classes } = definition;
   let row = decodeValue(valueInRow(text), classes);
   if (migrations === undefined || versionOfRow(text) >= definition.version) return row;
   for (const [at, { run }] of stepsFor(

@@ -17,7 +17,6 @@ import { type Contents, contentsOf, hasChanged, restore } from "../../state/orig
 import type { RowHome } from "../../state/originals/released.ts";
 import { type HeldRow, HeldRows } from "./held-rows.ts";
 import { badRequest } from "./order.ts";
-import { rowClasses } from "./row-classes.ts";
 import type { Written } from "./written.ts";
 
 /** Bounds the memory of a scan that never pauses. */
@@ -131,7 +130,7 @@ export class RowObjects {
   }
 
   copy(value: unknown): unknown {
-    const classes = rowClasses(this.#tables.backend.definition.classes);
+    const { classes } = this.#tables.backend.definition;
     return decodeValue(encodeValue(value, classes), classes);
   }
 

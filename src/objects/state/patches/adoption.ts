@@ -4,12 +4,20 @@
  */
 import { InvalidValueError } from "../../../client/errors.ts";
 import { slotOf } from "../parts/old-data/old-writes.ts";
-import { elementsOf, HOLE, type Members, type Part, partOf, type Tracker } from "../parts/part.ts";
+import {
+  elementsOf,
+  HOLE,
+  type Members,
+  type Part,
+  partOf,
+  type Tracker,
+  undeclaredClassOf,
+} from "../parts/part.ts";
 import { newPart } from "../proxies/proxies.ts";
 import { atOnce, VALUES_PER_STEP, type Work } from "../slices.ts";
 import { binaryTypeOf, bytesIn } from "../values/binary.ts";
 import { checkLength, type Kind, kindOf, type Path, scalarText, unstorable } from "../values/storable.ts";
-import { repeatsClass, undeclaredNames } from "../values/value-classes.ts";
+import { repeatsClass } from "../values/value-classes.ts";
 
 const NO_PATH: Path = [];
 
@@ -90,7 +98,7 @@ export class Adoption {
     const { classes } = this.#tracker;
     const kind = kindOf(value, NO_PATH, classes);
     const type =
-      (kind === "bytes" ? binaryTypeOf(value) : classes.nameOf(value)) ?? undeclaredNames.get(value) ?? "";
+      (kind === "bytes" ? binaryTypeOf(value) : classes.nameOf(value)) ?? undeclaredClassOf(value) ?? "";
     const contents =
       kind === "date"
         ? (value as Date).getTime()

@@ -25,25 +25,6 @@ export function methodsOf(Class: ValueClass): Map<string, Method> {
   );
 }
 
-const gettersByPrototype = new WeakMap<object, readonly string[]>();
-
-/** Without those of built-in classes, such as the `size` of a map, and those whose names start with `_`. */
-export function gettersOf(prototype: object | null): readonly string[] {
-  if (prototype === null || Object.hasOwn(prototype, Symbol.toStringTag)) return [];
-  let getters = gettersByPrototype.get(prototype);
-  if (getters === undefined) {
-    const own = Object.getOwnPropertyDescriptors(prototype);
-    getters = [
-      ...gettersOf(Object.getPrototypeOf(prototype) as object | null).filter(
-        (name) => !Object.hasOwn(own, name),
-      ),
-      ...Object.keys(own).filter((name) => own[name]!.get !== undefined && !name.startsWith("_")),
-    ];
-    gettersByPrototype.set(prototype, getters);
-  }
-  return getters;
-}
-
 const COMMENT = /\/\/.*|\/\*[^]*?\*\//;
 const STRING = /"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\[^]|[^`\\])*`/;
 /** A slash begins a regular expression where no operand precedes it. */

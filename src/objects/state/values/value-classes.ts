@@ -5,7 +5,7 @@ export type ValueClass = { readonly prototype: object; readonly name: string };
 /** The prototypes of the classes of all declarations. */
 const declared = new WeakSet<object>();
 
-/** The classes of the plain objects that stand for undeclared instances, in rows and in pinned states. */
+/** The classes of the plain objects that stand for undeclared instances, in decoded values and in pinned states. */
 export const undeclaredNames = /* @__PURE__ */ new WeakMap<object, string>();
 
 export class ValueClasses {
@@ -32,9 +32,6 @@ export class ValueClasses {
   prototypeOf(name: string): object | undefined {
     return this.#prototypes.get(name);
   }
-
-  /** An instance has been decoded as a plain object. */
-  onUndeclared(_instance: object, _name: string): void {}
 }
 
 /** Whether the member only repeats the class, as in the instances of decimal.js. It is then not stored. */

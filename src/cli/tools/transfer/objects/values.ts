@@ -5,7 +5,6 @@
 import type { StoredTables } from "../../../../api/objects/tables.ts";
 import { check } from "../../../../data/commands/rdb/input.ts";
 import { encodeValue, revived } from "../../../../objects/classes/encoding.ts";
-import { rowClasses } from "../../../../objects/served/tables/row-classes.ts";
 import type { Graph } from "../../../../objects/state/graph.ts";
 import { load } from "../../../../objects/state/loading.ts";
 import { HOLE, type Part, partOf } from "../../../../objects/state/parts/part.ts";
@@ -20,16 +19,15 @@ import { pairsOf } from "../link.ts";
 const TAG = /^\$+(date|bigint|bytes|number|map|set|undefined|ref|hole)$/;
 /** Calls can link objects into a chain that is deeper than any one value. */
 const MAX_FIELD_DEPTH = 2 * MAX_DEPTH;
-const ANY_CLASSES = rowClasses(NO_CLASSES);
 
 /** A stored value marks a `Buffer` with a space, which other programs' base64 would refuse. */
 export const exportedValue = (stored: string): string =>
   stored.replaceAll(/\{"\$bytes":" ([^"]*)"\}/g, `{"$$bytes":["${BUFFER}","$1"]}`);
 
-export const valueOf = (json: unknown): unknown => revived(json, ANY_CLASSES, false);
+export const valueOf = (json: unknown): unknown => revived(json, NO_CLASSES, false);
 
 export function storedValue(value: unknown): string {
-  const text = encodeValue(value, ANY_CLASSES);
+  const text = encodeValue(value);
   // The encoder trusts the names of classes.
   if (text.includes('{"class":')) JSON.parse(text);
   return text;
