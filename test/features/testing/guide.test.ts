@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { context, counter, replicated, served, servedContext } from "kvorum-client";
 import { gateway } from "kvorum-client/gateway";
 import { simulate } from "kvorum/testing";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { z } from "zod";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { extent } from "../../extent.ts";
 
 const PAGE = readFileSync(new URL("../../../docs/guides/testing.md", import.meta.url), "utf8");
