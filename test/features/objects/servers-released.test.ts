@@ -328,3 +328,40 @@ test.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease())).each(seeds(extent({ gate
     });
   },
 );
+
+test.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))(
+  "a timer that 1.4.0 has begun gets the same random numbers from today's server",
+  async () => {
+    const [build, client] = await Promise.all([
+      released(RELEASES["1.4.0"]),
+      simulatedClientOf(RELEASES["1.4.0"]),
+    ]);
+    const drawn: string[] = [];
+    const lotteriesOf = (own: Build) => ({
+      lotteries: own.served(
+        class {
+          plan(): void {
+            own.servedContext().timers.set("_draw", { after: 0 });
+          }
+          async _draw(): Promise<void> {
+            const { now, random } = own.servedContext();
+            drawn.push(`${now} ${random()}`);
+            await sleep(5_000);
+          }
+        },
+        { shards: 1 },
+      ),
+    });
+    const keyspaces = lotteriesOf(TODAY);
+    await simulate({ nodes: 1, seed: 1, faults: [], keyspaces }, async ({ db, spawn, until }) => {
+      const old = spawn("old", (own) => own.lotteries.serve(), { keyspaces: lotteriesOf(build), ...client });
+      await old.ready();
+      await db.lotteries.get("a").call.plan();
+      await sleep(1_000);
+      old.kill();
+      spawn("new", (own) => own.lotteries.serve());
+      await until("the timer has run again", () => drawn.length === 2);
+      expect(drawn[1]).toBe(drawn[0]);
+    });
+  },
+);

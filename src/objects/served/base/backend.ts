@@ -12,7 +12,7 @@ export interface Backend {
   /** The server's name. */
   readonly server: string;
   /** The same at all servers of the keyspace, and unknown to visitors. */
-  readonly secret: { readonly value: string; share(): Promise<void> };
+  readonly secret: { readonly value: string; readonly since: number; share(): Promise<void> };
   /** The cluster's time. */
   time(): number;
   /** Tells `onError`. An error of an object names it, and the method if one was running. */

@@ -9,6 +9,8 @@ import { uniqueId } from "../unique-id.ts";
 
 export class KeyspaceSecret {
   value: string;
+  /** The cluster's time at which it was drawn. */
+  since = -Infinity;
   readonly #backend: Backend;
 
   constructor(backend: Backend) {
@@ -26,10 +28,11 @@ export class KeyspaceSecret {
     try {
       let stored = await read(backend, hashCalls.get(SECRET_FIELD), PULSES_KEY);
       if (stored === null) {
-        await write(backend, hashCalls.add(SECRET_FIELD, this.value), PULSES_KEY);
+        const own = JSON.stringify([this.value, backend.time()]);
+        await write(backend, hashCalls.add(SECRET_FIELD, own), PULSES_KEY);
         stored = await read(backend, hashCalls.get(SECRET_FIELD), PULSES_KEY);
       }
-      if (stored !== null) this.value = textOf(stored);
+      if (stored !== null) [this.value, this.since] = JSON.parse(textOf(stored)) as [string, number];
     } catch (error) {
       if (isTransient(error)) throw error;
       backend.report(error);

@@ -339,8 +339,10 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
    * has forgotten it. Neither repeats numbers that the page has seen.
    */
   #seed(): string {
-    const isOfPage = this.caller !== undefined && this.#isPlainCall && !isVisit(this.cause);
     const { secret } = this.host.backend;
+    // An earlier release has begun this run, and stored its time (../schedule/old-data/README.md).
+    if (this.startedAt < secret.since) return this.cause;
+    const isOfPage = this.caller !== undefined && this.#isPlainCall && !isVisit(this.cause);
     const parts = [secret.value, this.name, this.lineage, isOfPage && [currentScope()?.method, this.#stamp]];
     return binaryString(sha256(bytesOfText(JSON.stringify(parts))));
   }
