@@ -13,6 +13,12 @@ export const isVisit = (origin: string): boolean =>
 export const isPairedJoin = (origin: string, sequence: number): boolean =>
   sequence === 1 && origin.startsWith(PAIRED_VISIT);
 
+/** The method of the join that stands in where a class has only a leave. It is recorded, and runs no code. */
+export const EMPTY_JOIN = "";
+
+export const isEmptyJoin = (method: string, origin: string, sequence: number): boolean =>
+  method === EMPTY_JOIN && isPairedJoin(origin, sequence);
+
 /** Whether this is the leave of a visit, with or without a join. */
 export const isLeave = (origin: string, sequence: number): boolean => sequence === 2 && isVisit(origin);
 

@@ -95,6 +95,11 @@ export class Connection implements SocketListener {
     return this.isLocal ? this.#dispatcher?.isIdle !== true : this.#dispatcher?.calls.isStreaming === true;
   }
 
+  /** The key of its page among those present. Undefined until that has logged in. */
+  get key(): string | undefined {
+    return this.#dispatcher?.session.key;
+  }
+
   get isEnded(): boolean {
     return this.#isEnded;
   }

@@ -102,7 +102,7 @@ export class PageConnections implements Acceptor {
     this.#awake.add(connection);
   }
 
-  /** Resolves when no page is left, or after the timeout. */
+  /** Sends all pages away, the busy ones after the timeout. Resolves when their visits go on elsewhere, or have ended. */
   async drain(timeout: Millis, endsLocal: boolean): Promise<void> {
     if (this.#state === "serving") this.#state = "draining";
     const deadline = this.core.clock.now() + timeout;
@@ -110,10 +110,17 @@ export class PageConnections implements Acceptor {
     const left = (): Connection[] => [...this.#connections].filter(({ isLocal }) => endsLocal || !isLocal);
     while ((left().length > 0 || this.httpSockets.hasUnwrittenFrames) && this.core.clock.now() < deadline) {
       const idle = left().filter(({ isBusy }) => !isBusy);
-      for (const connection of idle.slice(0, Math.ceil(perStep))) connection.end(CLOSING, true);
+      await this.#sendAway(idle.slice(0, Math.ceil(perStep)));
       await this.core.driver.sleep(DRAIN_STEP_MS);
     }
-    for (const connection of left()) connection.end(CLOSING, true);
+    await this.#sendAway(left());
+    await this.core.vacated();
+  }
+
+  async #sendAway(connections: readonly Connection[]): Promise<void> {
+    const keys = new Set(connections.flatMap(({ key, isLocal }) => (isLocal ? [] : (key ?? []))));
+    if (keys.size > 0) await this.core.handOver(keys);
+    for (const connection of connections) connection.end(CLOSING, true);
   }
 
   async close(): Promise<void> {

@@ -220,6 +220,15 @@ export class GatewayCore {
     return this.#presences.get(exposed)!.list(name, { id, key, since: this.wallTime() });
   }
 
+  /** As `Presence.handOver`, in all keyspaces. */
+  async handOver(keys: ReadonlySet<string>): Promise<void> {
+    await Promise.all(Array.from(this.#presences.values(), (presence) => presence.handOver(keys)));
+  }
+
+  async vacated(): Promise<void> {
+    await Promise.all(Array.from(this.#presences.values(), (presence) => presence.vacated()));
+  }
+
   /** Whether any gateway runs this release of the application. */
   async isRunning(release: string): Promise<boolean> {
     const now = this.clusterClock.now();

@@ -94,7 +94,8 @@ export class Gateway<S = unknown, V extends Visitor = Visitor> implements AppTyp
 
   /**
    * Refuses new pages, sends its own to other gateways a few at a time, and closes. Streamed replies may take
-   * `timeout` to end. Default 20 000 ms. With `close: false`, `as` goes on working until `close()`.
+   * `timeout` to end. Default 20 000 ms. Visits go on at the next gateway, for which a page gets up to 5 s more.
+   * With `close: false`, `as` goes on working until `close()`.
    */
   async drain(
     options: { readonly timeout?: Millis | undefined; readonly close?: boolean } = {},

@@ -38,7 +38,8 @@ export interface NextGateway<App> {
 
 interface Running<App> {
   readonly app: App;
-  stop(timeout?: number): Promise<void>;
+  /** `onHandedOver`: its objects have gone, though its gateway may still wait for its pages to arrive elsewhere. */
+  stop(timeout?: number, onHandedOver?: () => void): Promise<void>;
 }
 
 interface Shared<App> {
@@ -80,7 +81,9 @@ export function nextGateway<Db extends { close(): unknown }, App extends AnyGate
     if (shared.isStopped) throw new KvorumError("closing", "The process is shutting down.");
     const old = shared.running;
     shared.running = await run(options);
-    await old?.stop(REPLACE_TIMEOUT_MS);
+    // The old gateway's pages can come to the new one only once this has returned.
+    if (old)
+      await new Promise<void>((resolve, reject) => void old.stop(REPLACE_TIMEOUT_MS, resolve).catch(reject));
     return shared.running.app;
   }
 
@@ -133,12 +136,13 @@ async function run<Db extends { close(): unknown }, App extends AnyGateway>({
   const db = await connect();
   try {
     const { app, servers = [] } = await start(db);
-    const stop = async (timeout?: number): Promise<void> => {
+    const stop = async (timeout?: number, onHandedOver?: () => void): Promise<void> => {
       const drained = app.drain({ timeout });
       // Edited code takes over without waiting for background work.
       const handovers = servers.map((server) =>
         server.drain({ timeout: timeout === undefined ? drainTimeout : 0 }),
       );
+      void Promise.allSettled(handovers).then(onHandedOver);
       for (const result of await Promise.allSettled([drained, ...handovers]))
         if (result.status === "rejected") logError("kvorum: the handover has failed:", result.reason);
       db.close();

@@ -106,7 +106,6 @@ export class OpenObject {
   }
 
   #onState(): void {
-    this.room.onChanged();
     for (const viewer of this.waiting) viewer.onChange();
     this.waiting.clear();
     this.#announce();

@@ -123,7 +123,6 @@ export class ViewSubscription implements Viewer {
 
   /** A call of the object was answered. One that has succeeded may have given the visitor the right to see it. */
   onAnswer(hasSucceeded: boolean): void {
-    if (hasSucceeded) this.#object?.room.onChanged();
     if (hasSucceeded && this.#status === "refused") this.#session.link.guard(() => this.recheck());
     this.onChange();
   }

@@ -22,7 +22,7 @@ export interface PresenceOptions<T = Record<string, () => void>, V = { readonly 
    * visit as its argument. If it throws, the page is turned away.
    */
   readonly join?: MethodName<T>;
-  /** The method that is called in the same way, once for each join that returned. */
+  /** The method that is called in the same way, once for each visit that was not turned away. */
   readonly leave?: MethodName<T>;
 }
 
@@ -43,6 +43,10 @@ export interface Presence {
   room(name: string, listener: RoomListener): Room;
   /** Lists a page for operators, until the result is called. */
   list(name: string, page: OpenPage): () => void;
+  /** Before the pages with these keys are sent to other gateways, which continue their visits. Never rejects. */
+  handOver(keys: ReadonlySet<string>): Promise<void>;
+  /** Resolves when the pages that have lost their connection here are at other gateways, or have left. */
+  vacated(): Promise<void>;
   /** Called after all rooms were closed. Never rejects. */
   close(): Promise<void>;
 }
@@ -62,8 +66,6 @@ export interface Room {
    * member may leave after the new one has joined.
    */
   join(key: string, visitor: { readonly id: string }): Member;
-  /** The object may have been created. */
-  onChanged(): void;
   /** Called after all members have left. */
   close(): void;
 }

@@ -85,6 +85,10 @@ export class Peers<Item> {
     this.#listener = listener;
   }
 
+  get isAlone(): boolean {
+    return this.#peers.size === 0;
+  }
+
   addresses(): Iterable<string> {
     return this.#peers.keys();
   }

@@ -2,6 +2,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { extent } from "../../../../test/extent.ts";
+import { expectOutput } from "../../../../test/output.ts";
 import {
   gatewaysChannel,
   type VisitorsAnswer,
@@ -38,7 +39,7 @@ type Keyspaces = { rooms: ServedOf<Room> };
 const accessOf = (db: { rooms: object }): ObjectAccess => (db.rooms as Accessible)[ACCESS]();
 
 /** Ada is at the first gateway, and Bob at the second. */
-async function meet(sim: Simulation<Keyspaces>) {
+async function meet(sim: Simulation<Keyspaces>, methods: { join?: "enter"; leave?: "exit" }) {
   if ("serve" in sim.db.rooms) await sim.db.rooms.serve();
   const start = (name: string) =>
     sim.spawn(name, (db) =>
@@ -49,20 +50,14 @@ async function meet(sim: Simulation<Keyspaces>) {
           rooms: {
             allow: () => true,
             view: "view",
-            presence: {
-              show: ({ id }) => ({ id }),
-              state: z.number(),
-              events: z.string(),
-              join: "enter",
-              leave: "exit",
-            },
+            presence: { show: ({ id }) => ({ id }), state: z.number(), events: z.string(), ...methods },
           },
         },
       }),
     );
   const [first, second] = [start("first"), start("second")];
-  const enter = async (token: string, at: typeof first) => {
-    await at.ready();
+  const enter = async (token: string, ...at: (typeof first)[]) => {
+    await at[0]!.ready();
     const visitor = sim.visit(token, at, { token });
     const room = visitor.page.rooms.get("lobby");
     const heard: string[] = [];
@@ -73,18 +68,19 @@ async function meet(sim: Simulation<Keyspaces>) {
   };
   const [ada, bob] = [await enter("ada", first), await enter("bob", second)];
   await sim.sleep(300);
-  return { ...sim, first, second, enter, ada, bob };
+  return { ...sim, start, first, second, enter, ada, bob };
 }
 
 const story =
   (
     play: (scene: Awaited<ReturnType<typeof meet>>) => Promise<void>,
     rooms: object = served(Room, { shards: 1 }),
+    methods: Parameters<typeof meet>[1] = { join: "enter", leave: "exit" },
   ) =>
   () =>
     simulate(
       { keyspaces: { rooms } as Keyspaces, seed: 1, faults: [], nodes: 1, timeLimit: 900_000 },
-      async (sim) => play(await meet(sim)),
+      async (sim) => play(await meet(sim, methods)),
     );
 
 test(
@@ -166,6 +162,21 @@ test(
 );
 
 test(
+  "a drain ends as soon as its pages are at another gateway",
+  story(async ({ ada, start, first, enter, sleep }) => {
+    ada.page.close();
+    const next = start("next");
+    next.kill();
+    await enter("cy", first, next);
+    next.restore();
+    await sleep(1_000);
+    const began = Date.now();
+    await first.value!.drain();
+    expect(Date.now() - began).toBeLessThan(1_000);
+  }),
+);
+
+test(
   "a simulated visitor records the error of a refused login",
   story(async ({ visit, first }) => {
     const { page, received } = visit("nobody", first, { token: "nobody" });
@@ -198,6 +209,83 @@ describe.each([
       await sleep(3_000);
       expect(bob.room.view).toEqual(["+ada", "+bob", "+cy", "-cy"]);
     }, rooms),
+  );
+
+  test.for<Parameters<typeof meet>[1]>([{ join: "enter", leave: "exit" }, { leave: "exit" }, {}])(
+    "sees nothing of a drain, and neither do the pages, except that a visitor who goes meanwhile leaves: %o",
+    (methods) =>
+      story(
+        async ({ ada, bob, start, first, enter, sleep }) => {
+          const next = start("next");
+          next.kill();
+          const cy = await enter("cy", first, next);
+          cy.room.announce(7);
+          next.restore();
+          await sleep(3_000);
+          const before = [...bob.room.view!];
+          const seen = new Set<string>();
+          for (const { room, sees } of [bob, cy]) room.subscribe(() => seen.add(sees().join()));
+          ada.cutOff();
+          const drained = first.value!.drain();
+          await sleep(4_000);
+          expect([cy.room.status, [...seen]]).toEqual(["live", ["ada,bob,cy7"]]);
+          await drained;
+          await sleep(20_000);
+          expect([bob.room.view, bob.sees()]).toEqual([
+            [...before, ...(methods.leave ? ["-ada"] : [])],
+            ["bob", "cy7"],
+          ]);
+          cy.page.close();
+          await sleep(500);
+          expect(bob.room.view!.slice(before.length)).toEqual(methods.leave ? ["-ada", "-cy"] : []);
+        },
+        rooms,
+        methods,
+      )(),
+  );
+
+  test(
+    "has leave called by another gateway if the one that has sent the page away dies",
+    story(async ({ ada, bob, first, sleep }) => {
+      ada.cutOff();
+      void first.value!.drain();
+      await sleep(500);
+      first.kill();
+      await sleep(25_000);
+      expect(bob.room.view).toEqual(["+ada", "+bob", "-ada"]);
+    }, rooms),
+  );
+
+  test(
+    "has leave called once without a join method, though its gateway dies at once and the next comes much later",
+    story(
+      async ({ ada, bob, first, second, sleep, fastForward, enter, db }) => {
+        onTestFinished(() => void vi.restoreAllMocks());
+        vi.spyOn(OwnedSet.prototype, "remove").mockReturnValueOnce(new Promise(() => undefined));
+        ada.page.close();
+        await sleep(500);
+        for (const process of [first, second]) process.kill();
+        bob.page.close();
+        if ("serve" in db.rooms) expectOutput(/lease .* was not renewed/);
+        // The object forgets old outcomes when it stores a new one.
+        await fastForward(11 * 60_000);
+        const id = { origin: "other", sequence: 1, acknowledged: 1, stamp: Date.now() };
+        await accessOf(db).call({
+          name: "lobby",
+          method: "enter",
+          args: "[]",
+          caller: '{"id":"cy"}',
+          id,
+          timeout: 5_000,
+        });
+        first.restore();
+        const dan = await enter("dan", first);
+        await sleep(20_000);
+        expect(dan.room.view).toEqual(["-ada", "+cy", "-bob"]);
+      },
+      rooms,
+      { leave: "exit" },
+    ),
   );
 
   test(

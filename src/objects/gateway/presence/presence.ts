@@ -9,11 +9,16 @@ import { Visits } from "./visits.ts";
 
 /** Leaves that take longer are finished by another gateway. */
 const CLOSE_WAIT_MS = 2_000;
+/** A page whose visit is not handed over by then begins another at its next gateway. */
+const HANDOVER_WAIT_MS = 1_000;
+const VACATED_CHECK_MS = 50;
 const REPEAT_ERROR_MS = 60_000;
 
 export const openPresence: OpenPresence = (access, options, onError, time, allow) => {
   const { driver } = access.caller;
   const rooms = new Map<string, SharedRoom>();
+  /** By gateway, the names of the rooms that it has open. */
+  const roomsAt = new Map<string, Set<string>>();
   const pages = new OpenPages();
   let isClosed = false;
   let lastError = { text: "", at: 0 };
@@ -33,8 +38,17 @@ export const openPresence: OpenPresence = (access, options, onError, time, allow
       for (const isShared of [true, false])
         for (const room of rooms.values()) if (room.isSharedWith(peer) === isShared) room.introduce(peer);
     },
-    onReset: (peer) => rooms.forEach((room, name) => room.onItem(peer, ["close", name])),
-    onItem: (peer, item) => rooms.get(item[1])?.onItem(peer, item),
+    onReset(peer) {
+      roomsAt.delete(peer);
+      rooms.forEach((room, name) => room.onItem(peer, ["close", name]));
+    },
+    onItem(peer, item) {
+      const [type, name] = item;
+      if (type === "close") roomsAt.get(peer)?.delete(name);
+      else if (type === "open" || type === "have")
+        roomsAt.set(peer, (roomsAt.get(peer) ?? new Set<string>()).add(name));
+      rooms.get(name)?.onItem(peer, item);
+    },
     onRound: () => visits?.sweep([...peers.addresses()]),
     visitorsOf: (object) => pages.of(object),
     onError: report,
@@ -53,10 +67,24 @@ export const openPresence: OpenPresence = (access, options, onError, time, allow
       return pages.add(name, page);
     },
     room(name, listener) {
-      const room = rooms.get(name) ?? new SharedRoom(host, name);
+      const others = [...roomsAt].flatMap(([peer, names]) => (names.has(name) ? peer : []));
+      const room = rooms.get(name) ?? new SharedRoom(host, name, others);
       rooms.set(name, room);
       room.listener = listener;
       return room;
+    },
+    handOver: (keys) =>
+      waitAtMost(
+        driver.clock,
+        HANDOVER_WAIT_MS,
+        Promise.all(Array.from(rooms.values(), (room) => room.handOver(keys))),
+      ),
+    async vacated() {
+      const awaitsPage = (): boolean => [...rooms.values()].some((room) => room.awaitsPage);
+      // Nobody could tell that its pages were gone for a moment.
+      if ((visits === null && peers.isAlone) || !awaitsPage()) return;
+      while (awaitsPage() && !driver.closed) await driver.sleep(VACATED_CHECK_MS);
+      await waitAtMost(driver.clock, CLOSE_WAIT_MS, visits?.settled());
     },
     async close() {
       for (const room of rooms.values()) room.clear();

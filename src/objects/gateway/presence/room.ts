@@ -1,6 +1,6 @@
 /** The pages that have one object open at this gateway, and what it tells other gateways of them (SPEC.md). */
 import type { ClientDriver } from "../../../client/driver.ts";
-import { dropPromises, synchronous } from "../../../client/user-code.ts";
+import { dropPromises, synchronous, waitAtMost } from "../../../client/user-code.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import type { Present } from "../../protocol/messages.ts";
@@ -12,6 +12,12 @@ import type { Visit, Visits } from "./visits.ts";
 
 /** A page that connects again within this time was never gone. */
 const GRACE_MS = 2_000;
+/** The same for a page that a drain has sent to another gateway. It nearly always ends with the page's arrival there. */
+const MOVE_MS = 5_000;
+/** A third gateway may hear of that arrival a little later. */
+const OVERLAP_MS = 100;
+/** How long a new room waits to hear who is present at other gateways, one of which may have died. */
+const INTRODUCTION_MS = 500;
 /** Each change goes to every page, so a larger room gathers its changes for longer. */
 const PAUSE_PER_PAGE_MS = 0.2;
 const MAX_PAUSE_MS = 1_000;
@@ -33,16 +39,17 @@ export interface RoomHost {
 
 interface LocalPage {
   readonly visit: Visit | null;
+  readonly joined: Promise<void>;
   entry: Entry;
   isShown: boolean;
   /** Its connections that have the object open: more than one while an old one is not known to be dead. */
   members: number;
   grace: TimerHandle | null;
+  isMoving: boolean;
 }
 
 /** What is shown of a visitor without `show`. An object, since pages of 1.4.0 read its `id`. */
 const NOTHING = {};
-const JOINED = Promise.resolve();
 const ignore = (): void => undefined;
 
 function copyOfShown(shown: unknown): unknown {
@@ -65,12 +72,30 @@ export class SharedRoom implements Room {
   #present: readonly Present[] = [];
   #isNoticeDue = false;
   #quietUntil: Millis = 0;
+  /** The gateways that have the room open, and have yet to say who is present there. */
+  readonly #awaited: Set<string>;
+  /** Null once they have. A page that has moved would otherwise see the others vanish and return. */
+  #introduced: Promise<void> | null = null;
+  #onIntroduced: () => void = ignore;
 
-  constructor(host: RoomHost, name: string) {
+  /** `others`: the gateways that have the room open. */
+  constructor(host: RoomHost, name: string, others: Iterable<string>) {
     this.#host = host;
     this.#name = name;
-    this.#roster.open(host.peers.address);
+    this.#awaited = new Set(others);
+    for (const gateway of [host.peers.address, ...this.#awaited]) this.#roster.open(gateway);
     host.peers.send(host.peers.addresses(), ["open", name]);
+    const told = new Promise<void>((resolve) => (this.#onIntroduced = resolve));
+    if (this.#awaited.size > 0)
+      this.#introduced = waitAtMost(host.driver.clock, INTRODUCTION_MS, told).then(() => {
+        this.#introduced = null;
+        return this.#notify();
+      });
+  }
+
+  /** Whether a page that has lost its connection may yet return, here or elsewhere. */
+  get awaitsPage(): boolean {
+    return [...this.#pages.values()].some(({ members }) => members === 0);
   }
 
   present(): readonly Present[] {
@@ -86,7 +111,7 @@ export class SharedRoom implements Room {
     }
     let hasLeft = false;
     return {
-      joined: page.visit?.joined ?? JOINED,
+      joined: page.joined,
       update: (renewed) => {
         if (hasLeft) return;
         const { since, present } = page.entry;
@@ -113,13 +138,16 @@ export class SharedRoom implements Room {
         hasLeft = true;
         if (--page.members > 0) return;
         if (!mayReturn || this.#host.options === null) return this.#remove(page);
-        page.grace = this.#host.driver.clock.setTimer(GRACE_MS, () => this.#remove(page));
+        this.#removeAfter(page.isMoving && !this.#host.peers.isAlone ? MOVE_MS : GRACE_MS, page);
       },
     };
   }
 
-  onChanged(): void {
-    this.#host.visits?.checkCreated(this.#name);
+  /** Never rejects. */
+  async handOver(keys: ReadonlySet<string>): Promise<void> {
+    const moving = [...this.#pages].flatMap(([key, page]) => (keys.has(key) ? page : []));
+    for (const page of moving) page.isMoving = true;
+    await Promise.all(moving.map(async ({ visit }) => visit?.handOver()));
   }
 
   close(): void {
@@ -146,45 +174,73 @@ export class SharedRoom implements Room {
 
   onItem(peer: string, item: RoomItem): void {
     if (item[0] === "event") return this.listener?.onEvent(item[2], fromWire(item[3]));
-    if (item[0] === "set") this.#roster.set(peer, { since: item[2], present: this.#presentOf(item[3]) });
-    else if (item[0] === "delete") this.#roster.delete(peer, item[2]);
+    if (item[0] === "set") {
+      const present = this.#presentOf(item[3]);
+      this.#roster.set(peer, { since: item[2], present });
+      this.#releaseIfMoved(present.key, item[2]);
+    } else if (item[0] === "delete") this.#roster.delete(peer, item[2]);
     else if (item[0] === "close") this.#roster.close(peer);
     else if (item[0] === "open" || item[0] === "have") {
       const knowsOurs = item[0] === "have" && this.isSharedWith(peer);
       this.#roster.open(peer);
       if (!knowsOurs) this.introduce(peer);
     }
+    // The rest of the packet is handled before those who wait go on.
+    if ((item[0] === "have" || item[0] === "close") && this.#awaited.delete(peer) && this.#awaited.size === 0)
+      this.#onIntroduced();
     this.#notify();
   }
 
   /** Throws what `show` throws, or why its result cannot travel. */
   #enter(key: string, visitor: { readonly id: string }): LocalPage {
-    const { options, visits } = this.#host;
+    const { visits } = this.#host;
     const shown = this.#shownOf(visitor);
     const known = this.#pages.get(key);
     const entry = { since: Date.now(), present: { key, visitor: shown, state: known?.entry.present.state } };
-    const visit = known?.visit ?? visits?.begin(this.#name, visitor) ?? null;
-    const page = known ?? {
-      visit,
-      entry,
-      isShown: options !== null && visit === null,
-      members: 0,
-      grace: null,
-    };
+    const page = known ?? this.#admit(entry, visits?.begin(this.#name, key, visitor) ?? null);
     this.#pages.set(key, page);
     page.entry = entry;
     page.members++;
     page.grace?.cancel();
     this.#show(page);
-    if (known === undefined)
-      visit?.joined.then(
-        () => {
-          page.isShown = this.#pages.get(key) === page;
-          return this.#show(page);
-        },
-        () => this.#remove(page),
-      );
     return page;
+  }
+
+  #admit(entry: Entry, visit: Visit | null): LocalPage {
+    const { key } = entry.present;
+    const onJoined = (): void => {
+      if (this.#host.options === null || this.#pages.get(key) !== page) return;
+      // A page announces its state again only after its first view.
+      const { since, present } = page.entry;
+      const state = present.state === undefined ? this.#roster.latest(key)?.present.state : present.state;
+      page.entry = { since, present: { ...present, state } };
+      page.isShown = true;
+      this.#show(page);
+    };
+    const joined = Promise.all([visit?.joined, this.#introduced]).then(onJoined);
+    const page: LocalPage = {
+      visit,
+      joined,
+      entry,
+      isShown: false,
+      members: 0,
+      grace: null,
+      isMoving: false,
+    };
+    joined.catch(() => this.#remove(page));
+    return page;
+  }
+
+  #releaseIfMoved(key: string, since: number): void {
+    const page = this.#pages.get(key);
+    if (page?.isMoving !== true || page.members > 0 || since < page.entry.since) return;
+    page.isMoving = false;
+    this.#removeAfter(OVERLAP_MS, page);
+  }
+
+  #removeAfter(delay: Millis, page: LocalPage): void {
+    page.grace?.cancel();
+    page.grace = this.#host.driver.clock.setTimer(delay, () => this.#remove(page));
   }
 
   #shownOf(visitor: { readonly id: string }): unknown {
@@ -234,7 +290,7 @@ export class SharedRoom implements Room {
   }
 
   #notify(): void {
-    if (this.#isNoticeDue || !this.#roster.hasChanged) return;
+    if (this.#isNoticeDue || this.#introduced !== null || !this.#roster.hasChanged) return;
     this.#isNoticeDue = true;
     const { driver } = this.#host;
     const tell = (): void => {

@@ -43,6 +43,15 @@ export class Roster {
     if (this.#entries.get(gateway)?.delete(key)) this.#changed.add(key);
   }
 
+  latest(key: string): Entry | undefined {
+    let latest: Entry | undefined;
+    for (const entries of this.#entries.values()) {
+      const entry = entries.get(key);
+      if (entry !== undefined && entry.since > (latest?.since ?? -Infinity)) latest = entry;
+    }
+    return latest;
+  }
+
   get hasChanged(): boolean {
     return this.#changed.size > 0;
   }
@@ -50,11 +59,7 @@ export class Roster {
   list(): readonly Present[] {
     if (!this.hasChanged) return this.#list;
     for (const key of this.#changed) {
-      let latest: Entry | undefined;
-      for (const entries of this.#entries.values()) {
-        const entry = entries.get(key);
-        if (entry !== undefined && entry.since > (latest?.since ?? -Infinity)) latest = entry;
-      }
+      const latest = this.latest(key);
       if (latest === undefined) this.#shown.delete(key);
       else this.#shown.set(key, latest.present);
     }

@@ -8,7 +8,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import { type CallOutcome, ForgottenCall, type ObjectAccess } from "../../classes/access.ts";
 import { encodeArguments, encodeValue } from "../../classes/encoding.ts";
 import { OwnedSet, ownerNumber, retrying } from "../../classes/owned-set.ts";
-import { PAIRED_VISIT, VISIT_OVER } from "../../classes/visit-calls.ts";
+import { EMPTY_JOIN, PAIRED_VISIT, VISIT_OVER } from "../../classes/visit-calls.ts";
 import { errorOf, type ErrorRecord } from "../../state/errors.ts";
 import type { PresenceOptions } from "./contract.ts";
 
@@ -17,9 +17,17 @@ const CALL_TIMEOUT_MS = 30_000;
 const MAX_BUSY_VISITS = 65_536;
 /** A new gateway may record a visit before its first heartbeat is heard. */
 const ROUNDS_UNTIL_ADOPTION = 2;
+/** The owners from here on are pages on their way to another gateway. No gateway's number is as high. */
+const FIRST_MOVING_PAGE = 2 ** 51;
+/** Their last gateway waits for them, and ends their visits itself unless it dies. */
+const ROUNDS_FOR_MOVING = 3;
+/** Ends the id of a visit with an empty join. No other id ends so. */
+const EMPTY_JOIN_MARK = "-0";
 
 export interface Visit {
   readonly joined: Promise<void>;
+  /** Lets the next gateway of the page continue the visit. `end` then ends it only if none has. Never rejects. */
+  handOver(): Promise<void>;
   end(): void;
 }
 
@@ -27,8 +35,11 @@ export interface Visit {
 interface VisitingPage {
   readonly object: string;
   readonly caller: string;
+  /** The owner of its record between two gateways. */
+  readonly number: number;
   /** The record of the visit that has joined. */
   record: string | null;
+  handedOver: Promise<void> | null;
   hasEnded: boolean;
 }
 
@@ -53,8 +64,6 @@ export class Visits {
   readonly #busy = new Map<string, Promise<unknown>>();
   /** For how many rounds each owner of records has been missing. */
   #missing = new Map<number, number>();
-  /** By object, the visits without a join method during which it has not existed so far. Their leaves may create it. */
-  readonly #beforeCreation = new Map<string, Set<string>>();
   #begun = 0;
   /** A record may have been left behind, and would hide a lost one in the count. */
   #hasFailed = false;
@@ -68,27 +77,21 @@ export class Visits {
     this.#owner = ownerNumber(host.address);
   }
 
-  begin(object: string, visitor: { readonly id: string }): Visit {
+  begin(object: string, key: string, visitor: { readonly id: string }): Visit {
     if (this.#busy.size >= MAX_BUSY_VISITS)
       throw new KvorumError("overloaded", `${MAX_BUSY_VISITS} visitors are waiting to join or leave.`);
-    const page: VisitingPage = { object, caller: encodeValue(visitor), record: null, hasEnded: false };
-    return { joined: this.#enter(page), end: () => this.#end(page) };
-  }
-
-  /** Once an object has existed, the leaves of its visits must not bring it back. */
-  checkCreated(object: string): void {
-    if (!this.#beforeCreation.has(object)) return;
-    this.#host.access
-      .exists(object)
-      .then((exists) => exists && this.#beforeCreation.delete(object))
-      .catch((error: unknown) => this.#host.report(error));
+    // A build with other methods begins a visit of its own.
+    const { join, leave } = this.#options;
+    const number = FIRST_MOVING_PAGE + ownerNumber(JSON.stringify([object, key, join, leave]));
+    const caller = encodeValue(visitor);
+    const page: VisitingPage = { object, caller, number, record: null, handedOver: null, hasEnded: false };
+    return { joined: this.#enter(page), handOver: () => this.#handOver(page), end: () => this.#end(page) };
   }
 
   /** Finishes the visits of gateways other than these and this one, and repairs its own. */
   sweep(peers: readonly string[]): void {
     if (this.#isSweeping) return;
     this.#isSweeping = true;
-    for (const object of this.#beforeCreation.keys()) this.checkCreated(object);
     void this.#adopt(peers)
       .then(() => this.#reconcile())
       .catch((error: unknown) => this.#host.report(error))
@@ -105,39 +108,57 @@ export class Visits {
     this.#isClosed = true;
   }
 
-  #enter(page: VisitingPage): Promise<void> {
+  #enter(page: VisitingPage, mark = this.#options.join === undefined ? EMPTY_JOIN_MARK : ""): Promise<void> {
     return this.#retrying(async () => {
-      const stamp = Math.floor(await this.#host.time());
-      const isAbsent = this.#options.join === undefined && !(await this.#host.access.exists(page.object));
+      const [time, [brought]] = await Promise.all([this.#host.time(), this.#records.membersOf(page.number)]);
       if (page.hasEnded) return;
-      const id = `${this.#host.address}.${(this.#begun++).toString(36)}`;
-      const record = JSON.stringify([id, page.object, page.caller, stamp] satisfies VisitRecord);
-      if (isAbsent)
-        this.#beforeCreation.set(
-          page.object,
-          (this.#beforeCreation.get(page.object) ?? new Set<string>()).add(record),
-        );
+      const id = `${this.#host.address}.${(this.#begun++).toString(36)}${mark}`;
+      const record =
+        brought ?? JSON.stringify([id, page.object, page.caller, Math.floor(time)] satisfies VisitRecord);
       const refusal = await this.#whileBusy(record, async () => {
-        await this.#records.add(record, this.#owner);
-        const error = await this.#join(record);
+        await this.#records[brought === undefined ? "add" : "transfer"](record, this.#owner);
+        const error = brought === undefined ? await this.#join(record) : null;
         if (error !== null) await this.#records.remove(record);
         else if (page.hasEnded) await this.#leave(record);
         else this.#joined.set((page.record = record), page);
         return error;
       });
-      if (refusal !== null) throw refusal;
+      if (refusal === null) return;
+      // A server of 1.4.0 does not know the empty join.
+      if (mark === "" || isTransient(refusal)) throw refusal;
+      await this.#enter(page, "");
     });
   }
 
-  #end(page: VisitingPage): void {
+  async #handOver(page: VisitingPage): Promise<void> {
     const { record } = page;
+    if (record === null || !this.#joined.delete(record)) return;
+    await (page.handedOver = this.#inBackground(record, () => this.#records.transfer(record, page.number)));
+  }
+
+  #end(page: VisitingPage): void {
+    const { record, handedOver } = page;
     page.hasEnded = true;
-    if (record !== null && this.#joined.delete(record)) this.#inBackground(record, () => this.#leave(record));
+    if (record === null || (handedOver === null && !this.#joined.delete(record))) return;
+    void this.#inBackground(record, async () => {
+      if (handedOver !== null) {
+        await handedOver;
+        if ((await this.#records.ownerOf(record)) !== page.number) return;
+        await this.#records.transfer(record, this.#owner);
+      }
+      await this.#leave(record);
+    });
+  }
+
+  /** Undefined for a visit without a join method whose gateway or server was of 1.4.0. */
+  #joinOf(record: string): string | undefined {
+    const [id] = JSON.parse(record) as VisitRecord;
+    return id.endsWith(EMPTY_JOIN_MARK) ? EMPTY_JOIN : this.#options.join;
   }
 
   /** Runs the join unless it has run, and resolves to its error, if any. */
   async #join(record: string): Promise<Error | null> {
-    const { join } = this.#options;
+    const join = this.#joinOf(record);
     if (join === undefined) return null;
     return this.#retrying(async () => {
       try {
@@ -179,19 +200,18 @@ export class Visits {
   async #isDeleted(record: string): Promise<boolean> {
     const { access } = this.#host;
     const [, object] = JSON.parse(record) as VisitRecord;
-    if (this.#options.join !== undefined && !access.definition!.isReplicated) return false;
-    const exists = await this.#retrying(() => access.exists(object));
-    return !exists && this.#beforeCreation.get(object)?.has(record) !== true;
+    if (this.#joinOf(record) !== undefined && !access.definition!.isReplicated) return false;
+    return !(await this.#retrying(() => access.exists(object)));
   }
 
   #call(record: string, method: string, sequence: number, now?: number): Promise<CallOutcome> {
     const [visit, name, caller, stamp] = JSON.parse(record) as VisitRecord;
-    const { join, leave } = this.#options;
-    const prefix = join !== undefined && leave !== undefined ? PAIRED_VISIT : "visit.";
+    const isPaired = this.#joinOf(record) !== undefined && this.#options.leave !== undefined;
+    const prefix = isPaired ? PAIRED_VISIT : "visit.";
     const id = { origin: prefix + visit, sequence, acknowledged: sequence, stamp: now ?? stamp };
     const args = encodeArguments([visit]);
     // A visitor who has lost the right still leaves.
-    const allow = sequence === 1 ? this.#host.allow : undefined;
+    const allow = sequence === 1 && method !== EMPTY_JOIN ? this.#host.allow : undefined;
     return this.#host.access.call({ name, method, args, caller, allow, id, timeout: CALL_TIMEOUT_MS });
   }
 
@@ -200,8 +220,9 @@ export class Visits {
     const missing = (await this.#records.owners()).filter((owner) => !alive.has(owner));
     this.#missing = new Map(missing.map((owner) => [owner, (this.#missing.get(owner) ?? 0) + 1]));
     // One gateway goes first, so that usually the others have nothing to repeat.
-    const due = ROUNDS_UNTIL_ADOPTION + (peers.some((peer) => peer < this.#host.address) ? 2 : 0);
+    const wait = ROUNDS_UNTIL_ADOPTION + (peers.some((peer) => peer < this.#host.address) ? 2 : 0);
     for (const [owner, rounds] of this.#missing) {
+      const due = wait + (owner >= FIRST_MOVING_PAGE ? ROUNDS_FOR_MOVING : 0);
       if (rounds < due) continue;
       for (const record of await this.#records.membersOf(owner)) {
         this.#replace(record);
@@ -231,7 +252,6 @@ export class Visits {
     const page = this.#joined.get(record);
     if (page === undefined) return;
     this.#joined.delete(record);
-    this.#forget(record);
     this.#retrying(() => this.#host.access.exists(page.object))
       .then((exists) => (exists ? this.#enter(page) : undefined))
       .catch((error: unknown) => this.#host.report(error));
@@ -240,7 +260,7 @@ export class Visits {
   /** For a visit without a page, however far it has come. */
   #finish(record: string): void {
     if (this.#joined.has(record) || this.#busy.has(record)) return;
-    this.#inBackground(record, async () => {
+    void this.#inBackground(record, async () => {
       // First, so that a gateway that is alive after all sees which visits it has lost.
       await this.#records.transfer(record, this.#owner);
       const hasJoined = !(await this.#isDeleted(record)) && (await this.#join(record)) === null;
@@ -248,8 +268,8 @@ export class Visits {
     });
   }
 
-  #inBackground(record: string, work: () => Promise<void>): void {
-    this.#whileBusy(record, work).catch((error: unknown) => this.#host.report(error));
+  #inBackground(record: string, work: () => Promise<void>): Promise<void> {
+    return this.#whileBusy(record, work).catch((error: unknown) => this.#host.report(error));
   }
 
   /** After a failure the record may stay, and a later sweep finishes it. */
@@ -263,14 +283,7 @@ export class Visits {
       throw error;
     } finally {
       if (this.#busy.get(record) === done) this.#busy.delete(record);
-      if (!this.#busy.has(record) && !this.#joined.has(record)) this.#forget(record);
     }
-  }
-
-  #forget(record: string): void {
-    const [, object] = JSON.parse(record) as VisitRecord;
-    const records = this.#beforeCreation.get(object);
-    if (records?.delete(record) === true && records.size === 0) this.#beforeCreation.delete(object);
   }
 
   #retrying<T>(attempt: () => Promise<T>): Promise<T> {

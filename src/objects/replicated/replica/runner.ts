@@ -6,6 +6,7 @@ import type { Definition } from "../../classes/definition.ts";
 import { decodeValue } from "../../classes/encoding.ts";
 import { type Applied, ObjectState } from "../../classes/object-state.ts";
 import { ignoredIn } from "../../classes/releases/dropped-inputs.ts";
+import { isEmptyJoin } from "../../classes/visit-calls.ts";
 import { withOldRules } from "../../state/values/old-data/old-calls.ts";
 import type { CallContext } from "../../state/calls/call-context.ts";
 import { withTraps } from "../../state/determinism/guard.ts";
@@ -166,6 +167,10 @@ export class EntryRunner<T extends object> {
     const isNew = running.original === undefined && !entry.isOld;
     if (isNew && call !== null && replies.isBehindRefusal(call.identity))
       return this.#unchanged(HELD_UP, true);
+    if (call !== null && isEmptyJoin(method, call.identity[1], call.identity[2])) {
+      reservations.push(replies.reserve(call, UNDEFINED_TEXT));
+      return this.#unchanged(UNDEFINED_TEXT, false);
+    }
     const has = (name: string): boolean => this.classOf(entry.version)?.has(name) === true;
     if (running.isForeign && !(has(method) && has(tag?.[2] || method))) return this.#unchanged(NOT_RUN, true);
     if (running.standsIn && !this.#understands(entry, at)) return this.#unchanged(NOT_UNDERSTOOD, true);

@@ -5,6 +5,7 @@ import type { Operation } from "../../../client/calls/operation.ts";
 import { invariant } from "../../../core/assert.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { refusalOf } from "../../classes/allow.ts";
+import { isEmptyJoin } from "../../classes/visit-calls.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { type Applied, failure } from "../../state/calls/applied.ts";
 import { isFinal, refusal } from "../../state/errors.ts";
@@ -283,6 +284,7 @@ export class TaskRunner {
       tables?.triggers.resume(true);
       return unchanged(JSON.stringify([...(tables?.declared.keys() ?? [])]));
     }
+    if (isEmptyJoin(method, task.origin, task.sequence)) return { method, args: null };
     checkCall(this.#object.host.definition, task);
     run.setCaller(task.request);
     run.setKey(task.key);
