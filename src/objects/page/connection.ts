@@ -82,6 +82,10 @@ export class GatewayLink {
   #isFlushDue = false;
   #failures = 0;
   #quickAttempts = 0;
+  /** The token that was last sent. */
+  #token = "";
+  /** Set during the quick attempts: the one token that is asked for. Until it has come, they use the last. */
+  #nextToken: Promise<string> | undefined;
   /** When it stops looking for a gateway of its release. 0 unless one has refused it since the last `welcome`. */
   #searchEndsAt = 0;
   #heardAt = 0;
@@ -126,6 +130,7 @@ export class GatewayLink {
   stop(error: PageError | null): void {
     for (const unlisten of this.#unlisten.splice(0)) unlisten();
     this.#hangUp();
+    this.#nextToken = undefined;
     this.#become(error ? "closed" : "connecting", error);
   }
 
@@ -188,7 +193,7 @@ export class GatewayLink {
         onMessage: ifCurrent((part: string) => this.#onFrame(parts.add(part))),
         onClose: ifCurrent((cause: unknown) => {
           if (cause instanceof PageError) return this.#retry(cause);
-          const advice = ` Check the address, its \`origins\`, and that proxies pass ${NDJSON}. A fetch handler needs transport: "http".`;
+          const advice = ` Check the address, its \`origins\`, and that proxies pass ${NDJSON}.`;
           this.#lose(`The gateway at ${url} cannot be reached.${this.welcome ? "" : advice}`, cause);
         }),
       });
@@ -198,11 +203,18 @@ export class GatewayLink {
     }
   }
 
-  #logIn(message: PageMessage): void {
+  #logIn(
+    message: PageMessage,
+    known = this.#nextToken && Promise.race([this.#nextToken, this.#token]),
+  ): void {
     const socket = this.#socket!;
     this.#runtime.logins
-      .token()
-      .then((token) => socket === this.#socket && socket.send(JSON.stringify([{ ...message, token }])))
+      .token(known)
+      .then(
+        (token) =>
+          socket === this.#socket &&
+          socket.send(JSON.stringify([{ ...message, token: (this.#token = token) }])),
+      )
       .catch((cause: unknown) => {
         let reason = "No token could be had";
         try {
@@ -242,6 +254,12 @@ export class GatewayLink {
       this.status = "live";
       this.error = null;
       this.#mark = this.#searchEndsAt = this.#quickAttempts = 0;
+      const [{ frames }, next] = [this, this.#nextToken];
+      this.#nextToken = undefined;
+      // The gateway ends the connection if that is another visitor's.
+      void next?.then(
+        (token) => frames === this.frames && token !== this.#token && this.#logIn({ type: "token" }, next),
+      );
       this.#runtime.onRelease("");
       this.#checkLater();
       // Over HTTP, this shows the gateway that no proxy holds its responses back.
@@ -254,10 +272,14 @@ export class GatewayLink {
     else if (type === "renew") this.#logIn({ type: "token" });
     else if (type === "bye") {
       const error = new PageError(message.error);
-      // Any other refusal has cost a gateway some work. Each call of `token` may count towards a login service's limit.
-      if (error.code !== "closing" || typeof this.#runtime.token === "function") this.#quickAttempts = 0;
-      else if (this.frames) this.#quickAttempts = QUICK_ATTEMPTS;
-      if (message.retry) this.#retry(error);
+      // A token may be good for one login, or have expired.
+      const wantsToken = this.#nextToken && (!message.retry || error.code === "unauthenticated");
+      if (error.code !== "closing") {
+        // Any other refusal has cost a gateway some work.
+        this.#quickAttempts = wantsToken ? 1 : 0;
+        this.#nextToken = undefined;
+      } else if (this.frames) this.#hurry();
+      if (message.retry || wantsToken) this.#retry(error);
       else this.stop(error);
       if (!message.release) return;
       const left = (this.#searchEndsAt ||= this.#heardAt + SEARCH_MS) - this.#heardAt;
@@ -265,6 +287,13 @@ export class GatewayLink {
       // The usual pause could delay the last attempt by seconds.
       else if (left < LAST_PAUSE_MS) this.#after(left, () => this.#dial());
     }
+  }
+
+  /** Before a live page changes its connection. */
+  #hurry(): void {
+    this.#quickAttempts = QUICK_ATTEMPTS;
+    // If the login service is down, the gateway decides whether the last token still holds.
+    this.#nextToken = this.#runtime.logins.token().catch(() => this.#token);
   }
 
   #pong(): void {
@@ -278,6 +307,10 @@ export class GatewayLink {
       // Only now, so that a gateway that welcomes and then hangs up meets a growing pause.
       if (++checks > 2) this.#failures = 0;
       this.#silentChecks = this.#listener.callsUnderWay() > 0 ? this.#silentChecks + 1 : 0;
+      if (this.#silentChecks === 0 && this.#socket!.isSecondBest?.()) {
+        this.#hurry();
+        return this.#lose("The page changes to a WebSocket.");
+      }
       if (this.#loseIfSilent()) return;
       if (this.#clock.now() - this.#pongedAt > 1.1 * heartbeat) this.#pong();
       this.#checkLater(checks);
@@ -300,8 +333,11 @@ export class GatewayLink {
 
   #retry(error: PageError): void {
     this.#hangUp();
-    const failures =
-      this.#quickAttempts-- > 0 ? QUICK_FAILURES : (this.#failures += isOutdated(error) ? REFUSAL_WEIGHT : 1);
+    let failures = QUICK_FAILURES;
+    if (this.#quickAttempts-- <= 0) {
+      failures = this.#failures += isOutdated(error) ? REFUSAL_WEIGHT : 1;
+      this.#nextToken = undefined;
+    }
     this.#timer = this.#runtime.retryLater(failures, () => this.#dial());
     this.#become("offline", error.message === this.error?.message ? this.error : error);
   }

@@ -1,9 +1,9 @@
 /** The defaults of the options: what a browser provides. Nothing is touched before it is used. */
 import { notify } from "../../client/user-code.ts";
+import { anySocket } from "./any-socket.ts";
 import { httpSocket } from "./http-socket.ts";
 import { loginsOf } from "./logins.ts";
 import type { OpenSocket, PageClock, PageOptions } from "./options.ts";
-import { probedSocket } from "./probed-socket.ts";
 import { browser, type Runtime } from "./runtime.ts";
 
 const BACKOFF_BASE_MS = 400;
@@ -40,17 +40,14 @@ export function runtimeOf(
   url: string,
   options: PageOptions & Pick<typeof browser, "sessionStorage">,
 ): Runtime {
+  let open: OpenSocket | undefined;
   const socket: OpenSocket = (relative, listener) => {
-    const { href } = new URL(relative, browser.location?.href);
-    const isHttp = options.transport ? options.transport === "http" : typeof WebSocket === "undefined";
-    return isHttp
-      ? httpSocket(href.replace(/^ws/, "http"), listener, runtime)
-      : openWebSocket(href, listener);
+    const url = new URL(relative, browser.location?.href).href.replace(/^ws/, "http");
+    const { transport = typeof WebSocket === "undefined" && "http" } = options;
+    if (transport === "http") return httpSocket(url, listener, runtime);
+    return (open ??= transport ? webSocket : anySocket(webSocket, runtime))(url, listener);
   };
   const clock = options.clock ?? CLOCK;
-  const openWebSocket = browser.navigator?.userAgent?.includes("Firefox/")
-    ? probedSocket(webSocket, clock)
-    : webSocket;
   const random = (): number =>
     options.random?.next() ?? crypto.getRandomValues(new Uint32Array(1))[0]! / 2 ** 32;
   const memory: Record<string, string> = {};

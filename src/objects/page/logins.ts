@@ -14,8 +14,8 @@ export interface Owner {
 }
 
 export interface Logins {
-  /** For the gateway. Empty if the page has none. */
-  token(): Promise<string>;
+  /** For the gateway. Empty if the page has none. `known` stands in for the option `token`. */
+  token(known?: Promise<string>): Promise<string>;
   /**
    * The owner of what is made now. Unless the page is offline, that is whom its connection logs in: one that
    * begins now has the credentials of this moment. A later attempt may have others.
@@ -51,17 +51,17 @@ export function loginsOf(options: PageOptions): Logins {
   let earlyToken: Promise<string> | undefined;
   let epoch = 0;
 
-  const ask = async (owner: Owner): Promise<string> => {
+  const ask = async (owner: Owner, known?: Promise<string>): Promise<string> => {
     owner.epoch = epoch;
-    const given = typeof options.token === "function" ? options.token() : options.token;
+    const given = known ?? (typeof options.token === "function" ? options.token() : options.token);
     const token = (typeof given === "object" ? await given : given) ?? "";
     if (owner.epoch === epoch) owner.token = token;
     return token;
   };
 
   return {
-    token() {
-      const asked = earlyToken ?? ask(attempt ? {} : (attempt = {}));
+    token(known) {
+      const asked = earlyToken ?? ask(attempt ? {} : (attempt = {}), known);
       earlyToken = undefined;
       return asked;
     },

@@ -17,7 +17,7 @@ export interface PageOptions {
   readonly release?: string | undefined;
   /** Called when the page's release, view or method is no longer served, but not again if a reload does not help. */
   readonly onOutdated?: () => void;
-  /** `http` is for a gateway behind a `fetch` handler. Default: `websocket` where the runtime has one. */
+  /** Uses this one alone, where a policy forbids the other. Default: WebSockets where they work, and otherwise HTTP. */
   readonly transport?: "websocket" | "http";
   /** The milliseconds after which a call without an answer fails. Default: it waits for the connection. */
   readonly timeout?: number;
@@ -27,7 +27,7 @@ export interface PageOptions {
   readonly confirmUnload?: boolean;
   /** Gets what listeners and predictions throw, and refusals of presence. Default: `console.error`. */
   readonly onError?: (error: unknown) => void;
-  /** Makes the requests of `transport: "http"`. Default: the global `fetch`. */
+  /** Makes the HTTP requests. Default: the global `fetch`. */
   readonly fetch?: Fetch;
   /** Replaces the transport. Like `clock` and `random`, it is for tests and simulations. */
   readonly socket?: OpenSocket;
@@ -52,6 +52,8 @@ export type OpenSocket = (url: string, listener: SocketEvents) => Socket;
 export interface Socket {
   /** About how many bytes were given to `send` and have not left yet. */
   readonly bufferedAmount?: number;
+  /** Whether a new socket would have a better transport. */
+  isSecondBest?(): boolean;
   send(frame: string): void;
   close(): void;
 }

@@ -185,13 +185,69 @@ test("after a drain's goodbye, ten attempts are quick, unless a gateway refuses 
   }
 });
 
-test("a page whose token is a function makes no quick attempts, since each would call it", async () => {
-  const { page, sockets, welcome, say, pass } = scene({ token: () => "fetched" });
+/** A live page whose gateway has just said goodbye. Each token takes until it is given. */
+async function drained() {
+  const asked: ((token: string) => void)[] = [];
+  const made = scene({ token: () => new Promise<string>((resolve) => void asked.push(resolve)) });
+  const { page, sockets, welcome, say, pass, sent } = made;
+  const bye = (code: string, retry = true) => say({ type: "bye", error: { ...REFUSAL, code }, retry });
   page.subscribe(() => undefined);
+  sockets[0]!.events.onOpen();
+  asked[0]!("first");
   await welcome();
-  await say({ type: "bye", error: { ...REFUSAL, code: "closing" }, retry: true });
-  await pass(300);
-  expect(sockets.map(({ at }) => at)).toEqual([0, 200]);
+  asked.length = 0;
+  await bye("closing");
+  /** Resolves to the token of the next attempt, which has to be a quick one. */
+  async function attempt(): Promise<unknown> {
+    const count = sockets.length;
+    await pass(12.5);
+    sockets[count]!.events.onOpen();
+    await settle();
+    return (sent("hello")[0] as { token: string } | undefined)?.token;
+  }
+  return { ...made, asked, bye, attempt };
+}
+
+test("quick attempts ask for one token, and use the last until that has come", async () => {
+  const { asked, bye, attempt } = await drained();
+  expect(await attempt()).toBe("first");
+  await bye("closing");
+  asked[0]!("second");
+  expect(await attempt()).toBe("second");
+  await bye("closing");
+  expect([await attempt(), asked.length]).toEqual(["second", 1]);
+});
+
+test("a token that comes after the quick login renews it", async () => {
+  const { asked, attempt, say, sent } = await drained();
+  await attempt();
+  const login = { visitor: "ada", byToken: true, key: "me" };
+  await say({ type: "welcome", revision: 1, ...login, time: 0, heartbeat: 5000, limits: LIMITS });
+  asked[0]!("second");
+  await settle();
+  expect([sent("token"), asked.length]).toEqual([[{ type: "token", token: "second" }], 1]);
+});
+
+test("the refusal of a reused token leads to a fresh one at once, whose refusal counts", async () => {
+  const { page, asked, bye, attempt, sent } = await drained();
+  await attempt();
+  await bye("unauthenticated", false);
+  expect([await attempt(), page.status]).toEqual([undefined, "offline"]);
+  asked[1]!("fresh");
+  await settle();
+  expect(sent("hello")).toMatchObject([{ token: "fresh" }]);
+  await bye("unauthenticated", false);
+  expect(page.status).toBe("closed");
+});
+
+test("after reconnect, no token from before is used", async () => {
+  const { page, asked, sockets, sent } = await drained();
+  asked[0]!("second");
+  page.reconnect();
+  sockets.at(-1)!.events.onOpen();
+  asked[1]!("bob");
+  await settle();
+  expect(sent("hello")).toMatchObject([{ token: "bob" }]);
 });
 
 test.each(["view", "result"])(

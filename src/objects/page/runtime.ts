@@ -23,7 +23,6 @@ type Listen = (type: string, listener: (event: { preventDefault(): void }) => vo
 
 export const browser = globalThis as {
   readonly location?: { readonly href: string };
-  readonly navigator?: { readonly userAgent?: string };
   readonly sessionStorage?: Record<string, string>;
   readonly addEventListener?: Listen;
   readonly removeEventListener?: Listen;

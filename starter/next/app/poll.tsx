@@ -7,8 +7,6 @@ import { RELEASE } from "../release.ts";
 import type { App } from "../server/app.ts";
 
 const app = connectPage<App>("/kvorum", {
-  // A route of Next.js has no WebSockets.
-  transport: "http",
   release: RELEASE,
   onOutdated: () => location.reload(),
   // Clicks that are still waiting survive that reload.

@@ -2,7 +2,7 @@
 import { connectPage } from "kvorum/page";
 import { useView } from "kvorum/react";
 
-const app = connectPage("/kvorum", { transport: "http", token: "ada" });
+const app = connectPage("/kvorum", { token: "ada" });
 
 export function Totals({ initial }) {
   const { view } = useView(app.shops, "main", { initial });
