@@ -63,8 +63,6 @@ export class Connection implements SocketListener {
   readonly #parts = new Parts();
   #dispatcher: PageDispatcher | null = null;
   #login: Login | null = null;
-  /** The gateway's count of revocations when the page logged in. */
-  #checkedAt = 0;
   /** What has come since `hello`, until the session begins. */
   #early: PageMessage[] | null = null;
   #earlyBytes = 0;
@@ -111,7 +109,7 @@ export class Connection implements SocketListener {
   isRevoked(): boolean {
     if (this.#login === null) return false;
     const { identity, issuedAt } = this.#login;
-    return this.#core.revocations.isRevoked(identity.visitor.id, issuedAt, this.#checkedAt);
+    return this.#core.revocations.isRevoked(identity.visitor.id, issuedAt, this.#core.wallTime());
   }
 
   /** The bulkhead: a step that throws or rejects ends this connection alone, and the page repeats its calls. */
@@ -237,7 +235,6 @@ export class Connection implements SocketListener {
     const own = core.settings.release;
     if (own !== undefined && (hello.release ?? own) !== own) return this.#refuseRelease(hello.release!);
     if (this.#isEnded) return;
-    this.#checkedAt = core.revocations.count;
     const login = await logIn(core, this, hello.token);
     if ("error" in login) return this.end(login.error, login.retry);
     if (!this.#adopt(login)) return;

@@ -119,7 +119,7 @@ export class GatewayCore {
     const time = (): Promise<number> => this.clusterClock.sync().then(this.clusterClock.now);
     this.quotas = new Quotas(this.settings.limits);
     this.localQuotas = new Quotas({ ...this.settings.limits, ...NO_TRAFFIC_LIMITS });
-    this.revocations = new Revocations(this.keyspaces, onRevoked);
+    this.revocations = new Revocations(this.keyspaces, onRevoked, (advice) => this.#tell(advice));
     const reportHealth = (error: unknown): void => this.report("The health check", error);
     for (const [name, exposed] of this.#exposed) {
       if (exposed.definition.isReplicated)

@@ -85,8 +85,8 @@ export class Gateway<S = unknown, V extends Visitor = Visitor> implements AppTyp
 
   /**
    * Ends the visitor's connections: here at once, and within about a second at all gateways that share a
-   * keyspace with this one. For 30 days they all refuse the logins that were issued before. Takes up to a
-   * second, so that a JWT which is signed afterwards counts as new.
+   * keyspace with this one. For 30 days they all refuse the logins that were issued before, or have no `issuedAt`.
+   * Takes up to a second, so that a JWT which is signed afterwards counts as new.
    */
   revoke(visitorId: string): Promise<void> {
     return this.#connections.core.revoke(visitorId);

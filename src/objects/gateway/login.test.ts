@@ -1,5 +1,6 @@
-import { expect, test } from "vitest";
-import type { LoginRequest } from "../../entries/gateway.ts";
+import { expect, test, vi } from "vitest";
+import type { LoginRequest, Visitor } from "../../entries/gateway.ts";
+import { Revocations } from "./revocations.ts";
 import { scene } from "./scene.testkit.ts";
 
 /** In the shape of a JWT. */
@@ -87,6 +88,35 @@ test("revoke reaches every gateway, also one that was cut off or starts later, a
     for (const page of pages) expect(page.bye).toMatchObject(ended("revoked", false));
     expect([ada.isClosed, fresh.isClosed]).toEqual([false, false]);
   }));
+
+test("for 30 days after revoke, a login of unknown age is refused, also in app.as, and each gateway says once what to return", () => {
+  let issuedAt: number | undefined;
+  const authenticate = ({ token }: LoginRequest) => ({ id: token, issuedAt });
+  return scene({ authenticate }, async ({ app, logIn, start, errors }) => {
+    await logIn("ada");
+    await app.revoke("eve");
+    expect(errors).toMatchObject([{ message: expect.stringContaining("Return issuedAt") as string }]);
+    for (const page of [await logIn("eve"), await (await start()).logIn("eve")])
+      expect(page.messages).toMatchObject([ended("revoked", false)]);
+    const read = (visitor: Visitor) =>
+      app
+        .as(visitor as never)
+        .served.get("b")
+        .read();
+    await expect(read({ id: "eve" })).rejects.toMatchObject({ code: "unauthenticated" });
+    issuedAt = Date.now();
+    expect((await logIn("eve")).all("welcome")).toHaveLength(1);
+    expect(await read({ id: "eve", issuedAt })).toMatchObject({ lines: [] });
+    expect(errors).toHaveLength(2);
+  });
+});
+
+test("a revocation ends after 30 days, also if no later one follows", async () => {
+  const revocations = new Revocations([], vi.fn(), vi.fn());
+  await revocations.add("eve", 1_000);
+  const afterDays = (days: number) => revocations.isRevoked("eve", undefined, days * 24 * 3_600_000);
+  expect([afterDays(29), afterDays(31)]).toEqual([true, false]);
+});
 
 test("a login that is revoked while authenticate runs is refused", () => {
   const authenticate = () =>

@@ -6,12 +6,17 @@ import { REVOCATIONS_KEY } from "../../api/objects/visitors.ts";
 import type { Call } from "../../api/types/call.ts";
 import * as streamCalls from "../../api/types/stream/calls.ts";
 import { decodeText } from "../../client/calls/utf8.ts";
+import { KvorumError } from "../../core/errors.ts";
 import type { ObjectAccess } from "../classes/access.ts";
 import { sharedRead } from "../views/shared-read.ts";
 
 const RETENTION_MS = 30 * 24 * 3_600_000;
 const READ_TIMEOUT_MS = 3_000;
 const PAGE = 1_000;
+
+const UNKNOWN_AGE =
+  "app.revoke is in use, but a login has no issuedAt, so a revoked visitor cannot log in again for 30 days. " +
+  "Return issuedAt, the time of the login in milliseconds since 1970, from authenticate, and pass it to app.as.";
 
 interface Log {
   readonly access: ObjectAccess;
@@ -22,23 +27,28 @@ interface Log {
 export class Revocations {
   readonly #logs: readonly Log[];
   readonly #onRevoked: () => void;
-  /** When each visitor was last revoked, roughly oldest first, and the `count` that this made. */
-  readonly #known = new Map<string, { readonly time: number; readonly count: number }>();
-  /** How many this gateway has learned. */
-  count = 0;
+  /** Null once it has been called. */
+  #advise: ((advice: Error) => void) | null;
+  /** When each visitor was last revoked, roughly oldest first. */
+  readonly #known = new Map<string, number>();
   /** Learns all that were completed before. Rejects if no keyspace answers. */
   readonly sync = sharedRead(() => this.#readAll());
 
-  constructor(keyspaces: readonly ObjectAccess[], onRevoked: () => void) {
+  constructor(keyspaces: readonly ObjectAccess[], onRevoked: () => void, advise: (advice: Error) => void) {
+    this.#advise = advise;
     this.#logs = keyspaces.map((access) => ({ access, after: "0-0" }));
     this.#onRevoked = onRevoked;
   }
 
-  /** A login of unknown age is revoked only by what was learned since the `count` at which it was checked. */
-  isRevoked(visitor: string, issuedAt: number | undefined, checkedAt: number): boolean {
-    const last = this.#known.get(visitor);
-    if (last === undefined) return false;
-    return issuedAt === undefined ? last.count > checkedAt : !(issuedAt > last.time);
+  /** A login of unknown age counts as older than any revocation of the last 30 days. */
+  isRevoked(visitor: string, issuedAt: number | undefined, now: number): boolean {
+    // For anybody's login, so that the developer may hear of it before a visitor is locked out.
+    if (issuedAt === undefined && this.#known.size > 0) {
+      this.#advise?.(new KvorumError("bad-request", UNKNOWN_AGE));
+      this.#advise = null;
+    }
+    const time = this.#known.get(visitor);
+    return time !== undefined && !((issuedAt ?? now - RETENTION_MS) > time);
   }
 
   async add(visitor: string, time: number): Promise<void> {
@@ -72,16 +82,15 @@ export class Revocations {
   }
 
   #learn(entries: readonly (readonly [visitor: string, time: number])[]): void {
-    const before = this.count;
-    let latest = 0;
+    let latest = -Infinity;
     for (const [visitor, time] of entries) {
-      if (!(time > (this.#known.get(visitor)?.time ?? -1))) continue;
+      if (!(time > (this.#known.get(visitor) ?? -1))) continue;
       this.#known.delete(visitor);
-      this.#known.set(visitor, { time, count: ++this.count });
+      this.#known.set(visitor, time);
       latest = time;
     }
-    if (this.count > before) this.#onRevoked();
-    for (const [visitor, { time }] of this.#known) {
+    if (latest > -Infinity) this.#onRevoked();
+    for (const [visitor, time] of this.#known) {
       if (latest - time < RETENTION_MS) break;
       this.#known.delete(visitor);
     }
