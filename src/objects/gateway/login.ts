@@ -50,9 +50,10 @@ export async function logIn(core: GatewayCore, link: Arriving, token = ""): Prom
   try {
     let byToken = true;
     const authenticate = (handshake: Handshake): ReturnType<typeof core.settings.authenticate> => {
-      const request = requestOf(handshake, token, () => {
-        byToken = token !== "" && !handshake.headers["cookie"] && !handshake.headers["authorization"];
-      });
+      const hasCredentials = !!(handshake.headers["cookie"] || handshake.headers["authorization"]);
+      // A framework's own functions read them from the context of the request, which goes unnoticed here.
+      byToken = token !== "" || !hasCredentials;
+      const request = requestOf(handshake, token, () => (byToken = token !== "" && !hasCredentials));
       return link.inTime("authenticate", () => core.settings.authenticate(request));
     };
     const visitor = arrival instanceof LocalArrival ? arrival.visitor : await authenticate(arrival);

@@ -42,8 +42,6 @@ export const loginChanged = (): PageError =>
 export function loginsOf(options: PageOptions): Logins {
   /** The visitor of the last `welcome`, until the login may have changed. */
   let visitor: string | undefined;
-  /** The first login since it may have changed. */
-  let first: Owner | undefined;
   let proof: string | null | undefined = null;
   /** The owner of the current connection, or attempt to connect. */
   let attempt: Owner | undefined;
@@ -79,12 +77,9 @@ export function loginsOf(options: PageOptions): Logins {
       return (attempt = owner);
     },
     claim(owner) {
-      const isUnchanged = owner.epoch === epoch;
+      // A page cannot read its cookie, so only a token shows that a later attempt has the same login.
       const isCurrent =
-        owner.id === visitor ||
-        (owner.token === proof && (isUnchanged || (!owner.id && !!proof))) ||
-        // A page cannot read its cookie, so that counts as unchanged until the page learns otherwise.
-        (!owner.id && isUnchanged && first?.id === visitor && first?.token === owner.token);
+        owner.id === visitor || (owner.token === proof && (owner.epoch === epoch || (!owner.id && !!proof)));
       if (isCurrent) [owner.id, owner.epoch] = [visitor, -1];
       return isCurrent;
     },
@@ -94,14 +89,13 @@ export function loginsOf(options: PageOptions): Logins {
       visitor = welcome.visitor;
       // What was made before belongs to this visitor only if no other was known. What is made from now on does.
       attempt!.id ??= visitor;
-      first ??= attempt;
       proof = welcome.byToken ? attempt!.token : null;
       attempt = { id: visitor };
     },
     onLost(mayChange) {
       attempt = earlyToken = undefined;
       if (!mayChange) return;
-      visitor = first = undefined;
+      visitor = undefined;
       epoch++;
     },
   };

@@ -8,7 +8,7 @@ export interface PageOptions {
   readonly token?: string | (() => string | null | undefined | Promise<string | null | undefined>);
   /**
    * The `id` of who is logged in, as far as the page knows. Calls are then made for this visitor alone. Without
-   * it, a call that has waited since before the first connection fails after `reconnect` or with another token.
+   * it, a call from before the first login outlasts a failed attempt to connect only with an unchanged token.
    */
   readonly visitor?: () => string | null | undefined;
   /** `keepCalls()` lets unanswered calls outlive the tab. Default: they are in its memory. */

@@ -323,7 +323,7 @@ test("a page sends nothing to a gateway that names no revision, and keeps its ca
   await settle();
   expect([page.status, page.error?.code, sent("call")]).toEqual(["offline", "outdated", []]);
   await pass(1000);
-  await welcome();
+  await welcome("ada", LIMITS, true);
   expect(sent("call")).toHaveLength(1);
 });
 
@@ -390,8 +390,6 @@ test.each([
 ])("with %s, a queued call never runs as the visitor who logs in next", async (_login, tokenOf, byToken) => {
   for (const before of ["never connected", "idle"])
     for (const reconnects of [true, false]) {
-      // Nothing tells this page that its cookie has changed.
-      if (!byToken && !reconnects && before === "never connected") continue;
       let user = "ada";
       const { page, list, welcome, lose, pass, sent } = scene({ token: () => tokenOf(user) });
       if (before === "idle") {
@@ -416,8 +414,6 @@ test.each([
   ["its token is unchanged", { token: "t" }, true],
   ["the gateway reads no credentials", {}, true],
   ["the option visitor names them", { visitor: () => "ada" }, false],
-  ["it has a cookie", {}, false],
-  ["it has a cookie and a token", { token: "t" }, false],
 ])(
   "a call made before the first login outlasts failed attempts to connect: %s",
   async (_case, options, byToken) => {
@@ -428,6 +424,20 @@ test.each([
     await lose();
     await welcome("ada", LIMITS, byToken);
     expect(sent("call")).toHaveLength(2);
+  },
+);
+
+test.each([{}, { token: "t" }])(
+  "with a cookie and the options %j, a call before the first login belongs to the attempt that is under way, and to no later one",
+  async (options) => {
+    const [lucky, unlucky] = [scene(options), scene(options)];
+    void outcome(lucky.list.call.add(1));
+    await lucky.welcome("ada", LIMITS, false);
+    expect(lucky.sent("call")).toHaveLength(1);
+    const reply = outcome(unlucky.list.call.add(1));
+    await unlucky.lose();
+    await unlucky.welcome("bob", LIMITS, false);
+    expect([await reply, unlucky.sent("call")]).toMatchObject([ABORTED, []]);
   },
 );
 

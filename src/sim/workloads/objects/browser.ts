@@ -29,8 +29,6 @@ export class Browser {
   readonly #site: Site;
   /** By id, what ends a call in the history if its own page cannot. */
   readonly #outcomes = new Map<number, (result: Promise<number>) => void>();
-  /** It has only a cookie, so until a gateway has named its user, it notices no login that it is not told of. */
-  readonly #hasOnlyCookie: boolean;
   #knowsUser = false;
   #framesSeen = 0;
 
@@ -42,7 +40,6 @@ export class Browser {
     const login = (): string => (this.user === null ? "" : `${this.user}@${this.name}`);
     const token = below(2) === 0 && site.misbehaviour.wrap("token", login);
     const namesUser = below(3) === 0;
-    this.#hasOnlyCookie = !token && !namesUser;
     this.visitor = visit(this.name, {
       transport: this.isHttp ? "http" : "websocket",
       ...(token ? { token } : { headers: () => ({ cookie: `login=${login()}` }) }),
@@ -117,7 +114,7 @@ export class Browser {
         pick(this.players).act();
     }
     const user = below(5) === 0 ? null : pick(USERS);
-    if (below(4) > 0 || (!this.#knowsUser && (this.#hasOnlyCookie || this.user === null))) this.logIn(user);
+    if (below(4) > 0 || (!this.#knowsUser && this.user === null)) this.logIn(user);
     else this.#become(user, false);
     if (isOffline) this.visitor.restore();
   }
