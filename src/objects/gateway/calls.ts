@@ -13,9 +13,18 @@ import { signatureOfCall, withRelease } from "../classes/releases/signature.ts";
 import { errorOf } from "../state/errors.ts";
 import { type Visitor, VisitorIdentity } from "../views/identity.ts";
 import type { Creation, Exposed } from "./exposed.ts";
-import { hasCode, hiddenFailure, markedIfStored, outdated, Refusal, shownFailure } from "./failures.ts";
+import {
+  forbidden,
+  hasCode,
+  hiddenFailure,
+  markedIfStored,
+  outdated,
+  Refusal,
+  shownFailure,
+} from "./failures.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import { parseValue } from "./parse.ts";
+import { Permit } from "./permit.ts";
 import { type Call, type GatewayMessage, STREAM_WINDOW } from "../protocol/messages.ts";
 import type { Session } from "./session.ts";
 
@@ -55,6 +64,8 @@ interface OpenCall {
 
 interface Stream {
   readonly controller: AbortController;
+  /** Its items and its outcome pass through this. */
+  readonly permit: Permit;
   /** The items that the page has room for. */
   credit: number;
   /** Set while the stream waits for the page. */
@@ -181,6 +192,12 @@ export class IncomingCalls {
         stream: isStream
           ? {
               controller: new AbortController(),
+              permit: new Permit(
+                session,
+                exposed,
+                { name: request.name, method: request.method },
+                { onChange: () => session.link.wake(), onRefused: (error) => this.#stop(call, error) },
+              ),
               credit: STREAM_WINDOW,
               resume: null,
               lastItemAt: -Infinity,
@@ -209,6 +226,8 @@ export class IncomingCalls {
       if (call.answer !== null) session.link.guard(() => this.#checkView(call.key, call.answer!));
       else if (call.isQueued && call.deadline <= session.core.clock.now())
         this.#settle(call, this.#failed(call.request, notAdmitted(), call.request.repeated === true));
+      // A stream that yields nothing still runs as its visitor.
+      else if (call.caller !== null) call.stream?.permit.covers(session.core.clock.now());
   }
 
   more(sequence: number, count: number): void {
@@ -223,6 +242,7 @@ export class IncomingCalls {
     if (call === undefined) return;
     this.#open.delete(sequence);
     if (this.#predicted.delete(sequence)) this.#views.subscriptionOf(call.view)?.onChange();
+    call.stream?.permit.clear();
     call.stream?.controller.abort(reason);
     call.stream?.resume?.();
   }
@@ -277,24 +297,25 @@ export class IncomingCalls {
   /** Ends the streams that the visitor could not begin now, of one object or of all. */
   recheckStreams(key?: string): void {
     for (const call of this.#open.values())
-      if (call.stream !== null && call.answer === null && (key ?? call.key) === call.key)
-        this.#session.link.guard(() => this.#recheck(call));
+      if (
+        call.stream !== null &&
+        call.caller !== null &&
+        call.answer === null &&
+        (key ?? call.key) === call.key
+      ) {
+        call.stream.permit.renew();
+        notify(
+          () => this.#checkCaller(call),
+          (error) => this.#stop(call, error),
+        );
+      }
   }
 
-  async #recheck(call: OpenCall): Promise<void> {
-    const session = this.#session;
-    const { request, stream, caller } = call;
-    if (caller === null) return;
-    try {
-      const exposed = session.core.exposed(request.keyspace);
-      await session.checkAllowed(exposed, request.name, request.method);
-      this.#checkCaller(call);
-    } catch (error) {
-      if (call.answer !== null || stream!.controller.signal.aborted) return;
-      stream!.controller.abort();
-      stream!.resume?.();
-      this.#settle(call, this.#failed(request, error, true));
-    }
+  #stop(call: OpenCall, error: unknown): void {
+    if (call.answer !== null) return;
+    call.stream!.controller.abort();
+    call.stream!.resume?.();
+    this.#settle(call, this.#failed(call.request, error, true));
   }
 
   /** A running method cannot be given another caller, and may choose its items by the old one. Throws a `Refusal`. */
@@ -318,7 +339,8 @@ export class IncomingCalls {
       if (lead > MAX_STAMP_LEAD_MS) await core.driver.sleep(lead);
       if (!exposed.exposes(method)) await exposed.releases.refuseMethod(method, core.clusterClock.now());
       const caller = (call.caller = session.identity).encoded;
-      await session.checkAllowed(exposed, name, method);
+      if (call.stream !== null) await call.stream.permit.check();
+      else if ((await session.askAllow(exposed, name, method)) !== true) throw forbidden();
       if (call.request.release !== undefined)
         await exposed.releases.checkKeptCall(call.request.release, core.settings.release);
       const given = call.request.args.map((wire) => parseValue(wire, core.settings.limits.depth));
@@ -426,14 +448,14 @@ export class IncomingCalls {
       mayHaveRun = outcome.ok || stream !== null;
       if (!outcome.ok) throw errorOf(outcome.error);
       const value = exposed.wireOf(outcome.result);
-      this.#settle(call, { type: "result", sequence: request.sequence, value }, outcome.position);
+      this.#finish(call, { type: "result", sequence: request.sequence, value }, outcome.position);
     } catch (error) {
       if (stream?.controller.signal.aborted === true) return;
       stream?.controller.abort();
       const failsEverywhere =
         !exposed.definition.isReplicated ||
         (hasCode(error, "outdated") && (await this.#findsNoGateway(exposed, call, error)));
-      this.#settle(call, this.#failed(request, this.#forPage(call, error, failsEverywhere), mayHaveRun));
+      this.#finish(call, this.#failed(request, this.#forPage(call, error, failsEverywhere), mayHaveRun));
     }
   }
 
@@ -487,24 +509,40 @@ export class IncomingCalls {
         predicted.position = (await this.#views.subscriptionOf(view)?.latestPosition()) ?? -1;
         this.#views.subscriptionOf(view)?.onChange();
       }
-      while (!signal.aborted && (stream.credit <= 0 || session.link.isCongested || awaitsView()))
+      while (
+        !signal.aborted &&
+        (stream.credit <= 0 || session.link.isCongested || stream.permit.isFull || awaitsView())
+      )
         await new Promise<void>((resolve) => (stream.resume = resolve));
       stream.resume = null;
       stream.credit--;
       stream.lastItemAt = session.core.clock.now();
-      this.#predicted.delete(request.sequence);
-      if (!signal.aborted)
-        session.link.send({
-          type: "item",
-          sequence: request.sequence,
-          value: exposed.wireOf(next.value),
-        });
+      if (signal.aborted) break;
+      const item: GatewayMessage = {
+        type: "item",
+        sequence: request.sequence,
+        value: exposed.wireOf(next.value),
+      };
+      const text = JSON.stringify(item);
+      const send = (): void => {
+        this.#predicted.delete(request.sequence);
+        session.link.send(text);
+      };
+      stream.permit.pass(send, text.length);
     }
     return null;
   }
 
+  /** The outcome of a stream is as new as its last item, and comes after that. */
+  #finish(call: OpenCall, message: GatewayMessage, position?: number): void {
+    if (call.stream === null) this.#settle(call, message, position);
+    else if (call.answer === null && this.#open.get(call.request.sequence) === call)
+      call.stream.permit.pass(() => this.#settle(call, message, position));
+  }
+
   #settle(call: OpenCall, message: GatewayMessage, position = -1): void {
     const session = this.#session;
+    call.stream?.permit.clear();
     call.answer = { message, position, at: session.core.clock.now() };
     this.#predicted.delete(call.request.sequence);
     for (const view of this.#views.subscriptionsOf(call.key)) view.onAnswer(message.type === "result");

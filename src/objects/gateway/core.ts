@@ -97,6 +97,7 @@ export class GatewayCore {
   readonly #versionChecks: readonly (VersionCheck | LaterObjects)[];
   readonly #reports = new TokenBucket(REPORTS_PER_SECOND);
   readonly #outdatedReports = new ReportThrottle();
+  readonly #allowReports = new ReportThrottle();
   /** When the first of the reads began that have failed since the cluster last answered. */
   #failingSince: Millis = Infinity;
   /** Ticks are counted, not time, so that a process that was busy itself does not blame the cluster. */
@@ -267,6 +268,13 @@ export class GatewayCore {
     const line =
       (error.stack = `${error.message} That is usual during a deploy, and reported once a minute.`);
     this.#tell(Object.defineProperty(error, Symbol.for("nodejs.util.inspect.custom"), { value: () => line }));
+  }
+
+  /** For a function `allow` that fails for open views and streams, each of which asks again every second. */
+  reportAllow({ access }: Exposed, thrown: unknown): void {
+    const { keyspace } = access.names;
+    if (this.#allowReports.admits(keyspace, this.clock.now()))
+      this.report(`Asking allow again for what pages have open of ${keyspace}`, thrown);
   }
 
   #mayReport(): boolean {

@@ -9,8 +9,18 @@ export class ListEnds {
   /** What the page knows, as JSON. */
   told: string | undefined;
 
-  /** After the page has got the view. */
-  flush({ end, follower }: OpenView, id: number, link: { send(message: GatewayMessage): void }): void {
+  /** Whether `flush` has anything to do. */
+  isDue(end: OpenView["end"]): boolean {
+    return end !== undefined && (this.wanted.size > 0 || JSON.stringify(end) !== this.told);
+  }
+
+  /** After the page has got the view that has these ends. */
+  flush(
+    { follower }: OpenView,
+    end: OpenView["end"],
+    id: number,
+    link: { send(message: GatewayMessage): void },
+  ): void {
     if (end === undefined) return;
     for (const isPrevious of this.wanted) {
       const limit = (isPrevious ? end.previous : end)?.limit;

@@ -44,8 +44,8 @@ export interface Exposure<T, V> {
    * When a page opens a named view, `method` is undefined too, and `view` is the name of that view.
    * - The name of a method of the class that takes the visitor, `method` and `view`. It reads only fields, and cannot
    *   await. It decides within each call, and again for views, presence and streams with each commit.
-   * - A function, which may await for 10 s. Asked before each call, and again for open objects and running streams
-   *   whenever the login is renewed.
+   * - A function, which may await for 10 s. Asked before each call, and about once a second for each running stream
+   *   and each open view that changes. So it should only look rights up.
    */
   readonly allow:
     | MethodName<T>

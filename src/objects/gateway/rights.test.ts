@@ -1,8 +1,9 @@
 /** All that flows to a page ends, changes and resumes with the visitor's rights. */
 import { expect, test } from "vitest";
-import { context, PublicError, replicated, served } from "../../entries/client.ts";
-import { gateway, type LoginRequest, type Visitor } from "../../entries/gateway.ts";
-import { simulate } from "../../entries/testing.ts";
+import { z } from "zod";
+import { context, PublicError, replicated, served, table, type TablePage } from "../../entries/client.ts";
+import { gateway, type LoginRequest, paged, type Visitor } from "../../entries/gateway.ts";
+import { simulate, type Simulation } from "../../entries/testing.ts";
 import { anyArguments } from "../../sim/workloads/objects/any-arguments.ts";
 import { HELLO, KINDS, scene } from "./scene.testkit.ts";
 
@@ -16,6 +17,12 @@ test("welcome tells whether the token alone has decided who the visitor is", () 
         expect(page.all("welcome")).toMatchObject([{ byToken: false }]);
     }),
   ));
+
+test("without a token, a cookie may have decided the login, even if authenticate has not read it from its argument", () =>
+  scene({ authenticate: () => ({ id: "ada" }) }, async ({ logIn }) => {
+    expect((await logIn("", "served", { cookie: "a=b" })).all("welcome")).toMatchObject([{ byToken: false }]);
+    expect((await logIn("")).all("welcome")).toMatchObject([{ byToken: true }]);
+  }));
 
 class Room {
   banned = new Set<string>();
@@ -248,5 +255,226 @@ test.each(KINDS.flatMap((kind) => [true, false].map((isDeleted) => [kind, isDele
       page.close();
       await sim.sleep(3_000);
       expect(await db[kind].exists("r")).toBe(!isDeleted);
+    }),
+);
+
+const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
+let runningStreams = 0;
+
+class Channel {
+  last = "";
+  lines = table<string>();
+
+  post(text: string): void {
+    this.lines.add((this.last = text));
+  }
+  latest(): string {
+    return this.last;
+  }
+  history(_visitor: Visitor, page: TablePage) {
+    return this.lines.last(2, page);
+  }
+  async *follow(pause: number): AsyncGenerator<string> {
+    runningStreams++;
+    try {
+      for (; ; await sleep(pause)) yield `at ${Date.now()}`;
+    } finally {
+      runningStreams--;
+    }
+  }
+}
+
+const channels = served(Channel, {
+  shards: 1,
+  readOnly: ["follow"],
+  schemas: { follow: z.tuple([z.number()]) },
+});
+
+/** Ada's right is read when `allow` is asked, and the answer takes `rule.takes`. Bob's comes at once. */
+async function channelOf(sim: Simulation<{ channels: typeof channels }>) {
+  const rule = { allows: true, takes: 0, fails: false, asked: 0, underWay: 0, mostUnderWay: 0 };
+  const errors: Error[] = [];
+  const answer = async (allows: boolean): Promise<boolean> => {
+    rule.mostUnderWay = Math.max(rule.mostUnderWay, ++rule.underWay);
+    await (rule.takes === Infinity ? new Promise(() => undefined) : sleep(rule.takes));
+    rule.underWay--;
+    return allows;
+  };
+  const allow = ({ id }: Visitor): boolean | Promise<boolean> => {
+    if (id !== "ada") return true;
+    rule.asked++;
+    if (rule.fails) throw new Error("The database is down.");
+    return rule.takes === 0 ? rule.allows : answer(rule.allows);
+  };
+  const process = sim.spawn("gateway", async (db) => {
+    await db.channels.serve();
+    const presence = { views: ["latest"], state: z.string(), events: z.string() } as const;
+    const views = { latest: true, history: paged() } as const;
+    return gateway(db, {
+      authenticate: ({ token }: LoginRequest) => ({ id: token }),
+      objects: { channels: { allow, expose: ["follow"], view: "latest", views, presence } },
+      onError: (error) => void errors.push(error),
+    });
+  });
+  await process.ready();
+  const visit = (token: string) => sim.visit(token, [process], { token, onError: () => undefined });
+  const [ada, bob] = [visit("ada"), visit("bob")];
+  const post = () => sim.db.channels.get("c").call.post(`at ${Date.now()}`);
+  const open = async <T extends { subscribe(listener: () => void): unknown; read(): unknown }>(view: T) => {
+    view.subscribe(() => undefined);
+    await view.read();
+    return view;
+  };
+  const repeat = async (ms: number, step: () => unknown): Promise<void> => {
+    for (const end = Date.now() + ms; Date.now() < end; await sim.sleep(50)) await step();
+  };
+  return { sim, rule, errors, ada, bob, post, open, repeat };
+}
+
+type ChannelScene = Awaited<ReturnType<typeof channelOf>>;
+
+const inChannel = (body: (scene: ChannelScene) => Promise<void>) =>
+  simulate({ keyspaces: { channels }, seed: 1, faults: [], nodes: 1 }, async (sim) =>
+    body(await channelOf(sim)),
+  );
+
+/** Each opens a way for data to or from Ada, and returns what sends the time along it, and who gets that. */
+const FLOWS: Record<string, (scene: ChannelScene) => Promise<[() => unknown, "ada" | "bob"]>> = {
+  "single view": async ({ ada, open, post }) => (await open(ada.page.channels.get("c")), [post, "ada"]),
+  "named view": async ({ ada, open, post }) => (
+    await open(ada.page.channels.get("c", "latest")),
+    [post, "ada"]
+  ),
+  "paged view": async ({ ada, open, post }) => (
+    await open(ada.page.channels.get("c", "history")),
+    [post, "ada"]
+  ),
+  async stream({ ada }) {
+    const stream = ada.page.channels.get("c").call.follow(50);
+    await stream.next();
+    void (async () => {
+      while (!(await stream.next()).done);
+    })().catch((error: unknown) => expect(error).toMatchObject({ name: "PageError" }));
+    return [() => undefined, "ada"];
+  },
+};
+for (const verb of ["emit", "announce"] as const)
+  for (const [from, to] of [["ada", "bob"] as const, ["bob", "ada"] as const])
+    FLOWS[`${verb} of ${from}`] = async (scene) => {
+      const sender = await scene.open(scene[from].page.channels.get("c", "latest"));
+      await scene.open(scene[to].page.channels.get("c", "latest"));
+      return [() => sender[verb](`at ${Date.now()}`), to];
+    };
+
+const timesIn = (received: unknown): number[] =>
+  Array.from(JSON.stringify(received).matchAll(/at (\d+)/g), ([, time]) => Number(time));
+
+test.each(Object.keys(FLOWS).flatMap((flow) => [0, 20, 1_500, 4_000].map((takes) => [flow, takes] as const)))(
+  "%s: with an allow that takes %i ms, data flows while the right lasts, and none that is a second newer",
+  (flow, takes) =>
+    inChannel(async (scene) => {
+      const { sim, rule, repeat } = scene;
+      rule.takes = takes;
+      const [send, receiver] = await FLOWS[flow]!(scene);
+      await sim.sleep(10_000);
+      const began = Date.now();
+      await repeat(9_000, send);
+      rule.allows = false;
+      const ended = Date.now();
+      await repeat(10_000, send);
+      const newest = Math.max(...timesIn(scene[receiver].frames));
+      expect(newest).toBeGreaterThan(takes < 1_000 ? ended - 200 : flow === "stream" ? 0 : began);
+      expect(newest).toBeLessThanOrEqual(ended + 1_000);
+      expect(rule.mostUnderWay).toBeLessThanOrEqual(1);
+    }),
+);
+
+test.each(Object.keys(FLOWS).filter((flow) => flow !== "stream"))(
+  "%s: while it is quiet allow is not asked, and the first data after that waits for the answer",
+  (flow) =>
+    inChannel(async (scene) => {
+      const { sim, rule } = scene;
+      rule.takes = 20;
+      const [send, receiver] = await FLOWS[flow]!(scene);
+      for (const allows of [true, false]) {
+        await sim.sleep(1_000);
+        const { asked } = Object.assign(rule, { allows });
+        await sim.sleep(10_000);
+        expect(rule.asked).toBe(asked);
+        const sentAt = Date.now();
+        await send();
+        await sim.sleep(500);
+        expect(timesIn(scene[receiver].frames).some((time) => time >= sentAt)).toBe(allows);
+      }
+    }),
+);
+
+test("a list gets no further rows after its right has ended, and gets them once the right is back", () =>
+  inChannel(async ({ sim, rule, ada, open, post, repeat }) => {
+    await repeat(500, post);
+    const list = await open(ada.page.channels.get("c", "history"));
+    rule.allows = false;
+    await sim.sleep(1_001);
+    const { length } = timesIn(ada.frames);
+    list.loadMore();
+    await sim.sleep(500);
+    expect([list.status, list.error?.code, timesIn(ada.frames).length]).toEqual([
+      "closed",
+      "forbidden",
+      length,
+    ]);
+    rule.allows = true;
+    await sim.sleep(3_000);
+    expect([list.status, list.view?.length]).toEqual(["live", 4]);
+  }));
+
+test("a stream that yields nothing is stopped when its right ends", () =>
+  inChannel(async ({ sim, rule, ada }) => {
+    const stream = ada.page.channels.get("c").call.follow(5_000);
+    await stream.next();
+    const [running, ended] = [runningStreams, Date.now()];
+    rule.allows = false;
+    await expect(stream.next()).rejects.toMatchObject({ code: "forbidden", definite: false });
+    expect(Date.now() - ended).toBeLessThan(2_000);
+    await sim.sleep(6_000);
+    expect(runningStreams).toBe(running - 1);
+  }));
+
+test("a busy view never waits for an allow that takes 200 ms, which is asked at most twice a second", () =>
+  inChannel(async ({ sim, rule, ada, open, post, repeat }) => {
+    rule.takes = 200;
+    const view = await open(ada.page.channels.get("c", "latest"));
+    const { asked } = rule;
+    await repeat(10_000, async () => {
+      const sentAt = Date.now();
+      await post();
+      await sim.sleep(30);
+      expect(timesIn(view.view)[0]).toBeGreaterThanOrEqual(sentAt);
+    });
+    expect(rule.asked - asked).toBeLessThanOrEqual(21);
+  }));
+
+test.each([{ fails: true }, { takes: Infinity }])(
+  "while allow has the fault %o, nothing flows, views are offline, onError hears it once, and all recovers",
+  (fault) =>
+    inChannel(async (scene) => {
+      const { sim, rule, errors, ada, open, post, repeat } = scene;
+      const view = await open(ada.page.channels.get("c", "latest"));
+      await FLOWS["stream"]!(scene);
+      const [emit] = await FLOWS["emit of bob"]!(scene);
+      const [began, { asked }] = [Date.now(), Object.assign(rule, fault)];
+      await repeat(3_100, post);
+      await repeat(20_000, async () => {
+        emit();
+        await post();
+        expect(view.status).toBe("offline");
+      });
+      expect(Math.max(...timesIn(ada.frames))).toBeLessThanOrEqual(began + 1_000);
+      expect(rule.asked - asked).toBeLessThan("fails" in fault ? 2 * 25 : 2 * 4);
+      expect(errors).toHaveLength(1);
+      Object.assign(rule, { fails: false, takes: 0 });
+      await sim.sleep(12_000);
+      expect([view.status, view.view]).toEqual(["live", await sim.db.channels.get("c").call.latest()]);
+      expect(Math.max(...timesIn(ada.frames))).toBeGreaterThan(Date.now() - 1_000);
     }),
 );

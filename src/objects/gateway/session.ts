@@ -8,7 +8,7 @@ import { binaryString } from "../../core/bytes.ts";
 import type { VisitorIdentity } from "../views/identity.ts";
 import type { GatewayCore } from "./core.ts";
 import type { Creation, Exposed } from "./exposed.ts";
-import { forbidden, hiddenFailure, outdated, Refusal, shownFailure, UNREACHABLE } from "./failures.ts";
+import { hiddenFailure, outdated, Refusal, shownFailure, UNREACHABLE } from "./failures.ts";
 import type { Failure, GatewayMessage, Hello } from "../protocol/messages.ts";
 import type { Quota, Quotas } from "./quota.ts";
 
@@ -109,17 +109,9 @@ export class Session {
     );
   }
 
-  /** Rejects with a `Refusal`, or with what `allow` throws. */
-  async checkAllowed(
-    { allow }: Exposed,
-    name: string,
-    method: string | undefined,
-    view?: string,
-  ): Promise<void> {
-    const verdict: unknown = await this.link.inTime("allow", () =>
-      allow(this.identity.visitor, name, method, view),
-    );
-    if (verdict !== true) throw forbidden();
+  /** Returns the verdict of a function `allow`, or a promise of it. Only `true` allows. */
+  askAllow({ allow }: Exposed, name: string, method: string | undefined, view?: string): unknown {
+    return this.link.inTime("allow", () => allow(this.identity.visitor, name, method, view));
   }
 
   checkCreation(exposed: Exposed, name: string): Promise<Creation> {

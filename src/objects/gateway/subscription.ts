@@ -29,6 +29,7 @@ import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import type { OpenObject, Viewer } from "./open-object.ts";
 import { OpenView } from "./open-view.ts";
 import { parseValue } from "./parse.ts";
+import { Permit, STALLED_MS } from "./permit.ts";
 import type { Member } from "./presence/contract.ts";
 import type { Open } from "../protocol/messages.ts";
 import type { Wire } from "../protocol/values.ts";
@@ -52,6 +53,17 @@ interface SubscriptionOwner {
   onRefused(key: string): void;
 }
 
+/** All that a page is to get of an object, as the gateway had it at one time. */
+interface Shown {
+  readonly at: Millis;
+  readonly view: Tree;
+  readonly present: Tree | undefined;
+  readonly end: OpenView["end"];
+  readonly position: number;
+  /** The last of the page's calls whose effect the view has. */
+  readonly lastCall: number;
+}
+
 export class ViewSubscription implements Viewer {
   readonly request: Open;
   readonly key: string;
@@ -59,6 +71,9 @@ export class ViewSubscription implements Viewer {
   readonly #session: Session;
   readonly #owner: SubscriptionOwner;
   readonly #exposed: Exposed;
+  readonly #permit: Permit;
+  /** What waits for the permit. Later changes do not replace it, or a slow `allow` would never cover any. */
+  #held: Shown | undefined;
   #openedAt: Millis;
   /** Whether the object's owner computes all that it needs, so that the gateway has no copy of the state. */
   readonly #isAtOwner: boolean;
@@ -95,6 +110,10 @@ export class ViewSubscription implements Viewer {
     this.#session = session;
     this.#owner = owner;
     this.#exposed = exposed;
+    this.#permit = new Permit(session, exposed, request, {
+      onChange: () => this.onChange(),
+      onRefused: (error) => this.#refuse("refused", "Opening", error),
+    });
     this.#openedAt = session.core.clock.now();
   }
 
@@ -108,14 +127,23 @@ export class ViewSubscription implements Viewer {
 
   /** After the login or the rights may have changed. */
   async recheck(): Promise<void> {
-    if (!(await this.#isAllowed())) return;
+    if (this.isOpen) this.#permit.renew();
+    else if (!(await this.#isAllowed())) return;
     try {
       if (this.#status === "refused") {
         this.#enter();
         this.#status = "probing";
       }
-      this.#member?.update(this.#session.identity.visitor);
+      if (this.#member !== null && !this.#permit.isFull) this.#permit.pass(() => this.#updateMember());
       this.onChange();
+    } catch (error) {
+      this.#fail("Opening", error);
+    }
+  }
+
+  #updateMember(): void {
+    try {
+      this.#member?.update(this.#session.identity.visitor);
     } catch (error) {
       this.#fail("Opening", error);
     }
@@ -131,7 +159,7 @@ export class ViewSubscription implements Viewer {
   async #isAllowed(): Promise<boolean> {
     this.#askAgainAt = Infinity;
     try {
-      await this.#session.checkAllowed(this.#exposed, this.request.name, undefined, this.request.view);
+      await this.#permit.check();
       if (this.request.view !== undefined) this.#args ??= await this.#encodeArguments(this.request.view);
       return !this.#isClosed();
     } catch (error) {
@@ -243,14 +271,16 @@ export class ViewSubscription implements Viewer {
     const { presenceBytes, depth } = core.settings.limits;
     const schema = this.#exposed.presenceSchema(this.request.view, option);
     const given = parseValue(wire, depth);
-    if (utf8Length(JSON.stringify(wire)) > presenceBytes)
+    const bytes = utf8Length(JSON.stringify(wire));
+    if (bytes > presenceBytes)
       throw new Refusal("too-large", `The value exceeds limits.presenceBytes (${presenceBytes}).`);
     try {
       const value = await this.#session.link.inTime("a schema", () => validate(schema, given));
       const shared = this.#exposed.copy(value);
-      if (this.isOpen && !this.#checkClass()) return;
-      if (option === "state") this.#member?.announce(shared);
-      else this.#member?.emit(shared);
+      if (this.#member === null || (this.isOpen && !this.#checkClass())) return;
+      if (this.#permit.isFull || (option === "events" && this.#isPermitLate()))
+        throw new Refusal("overloaded", "The server cannot check your rights at the moment.");
+      this.#permit.pass(() => this.#member?.[option === "state" ? "announce" : "emit"](shared), bytes);
     } catch (error) {
       throw error instanceof InvalidValueError ? invalid(error) : error;
     }
@@ -276,9 +306,14 @@ export class ViewSubscription implements Viewer {
     if (!this.isOpen || from === session.key || session.link.isCongested || !this.#checkClass()) return;
     // The owner may yet refuse a named view.
     if (this.request.view !== undefined && this.#view === undefined) return;
-    session.link.send(
-      `{"type":"event","id":${this.request.id},"from":${JSON.stringify(from)},"data":${data}}`,
-    );
+    if (this.#permit.isFull || this.#isPermitLate()) return;
+    const event = `{"type":"event","id":${this.request.id},"from":${JSON.stringify(from)},"data":${data}}`;
+    this.#permit.pass(() => session.link.send(event), event.length);
+  }
+
+  /** Whether a passing message would wait for so long that it is better dropped. */
+  #isPermitLate(): boolean {
+    return this.#permit.isStalled && !this.#permit.covers(this.#session.core.clock.now());
   }
 
   /**
@@ -313,7 +348,7 @@ export class ViewSubscription implements Viewer {
   onTick(): void {
     const { core } = this.#session;
     if (core.clock.now() >= this.#askAgainAt) this.#session.link.guard(() => this.recheck());
-    if (this.#view !== undefined) return;
+    if (this.#view !== undefined || this.#held !== undefined) return;
     this.onChange();
     if (this.#waitsForIndex()) this.#openedAt = core.clock.now();
     if (this.#isWaiting()) return;
@@ -346,8 +381,19 @@ export class ViewSubscription implements Viewer {
     try {
       const view = object.viewOf(session.identity, this.#view === undefined);
       if (view === undefined) return;
-      if (this.#send("view", deltas, this.#view, view)) this.#owner.calls.onView(this.viewKey);
-      this.#owner.calls.endPredictions(this.viewKey, object.follower?.lastCallOf(session.origin) ?? 0);
+      const newest: Shown = {
+        at: session.core.clock.now(),
+        view,
+        present: this.#exposed.presence === null ? undefined : this.#object?.present(),
+        end: object instanceof OpenView ? object.end : undefined,
+        position,
+        lastCall: object.follower?.lastCallOf(session.origin) ?? 0,
+      };
+      const shown = this.#permitted(newest, deltas);
+      if (shown === undefined)
+        return this.#setCurrent(this.#isCurrent && isCurrent && !this.#permit.isStalled);
+      if (this.#send("view", deltas, this.#view, shown.view)) this.#owner.calls.onView(this.viewKey);
+      this.#owner.calls.endPredictions(this.viewKey, shown.lastCall);
       if (!session.link.isLocal)
         this.#unlist ??= session.core.listPage(
           this.#exposed,
@@ -355,18 +401,31 @@ export class ViewSubscription implements Viewer {
           session.key,
           session.identity.visitor.id,
         );
-      this.#view = view;
-      this.#position = position;
+      this.#view = shown.view;
+      this.#position = shown.position;
       this.#refusals = 0;
-      if (this.#exposed.presence !== null && this.#object !== null) {
-        this.#send("present", deltas, this.#present, this.#object.present());
-        this.#present = this.#object.present();
-      }
-      if (object instanceof OpenView) this.#ends.flush(object, this.request.id, session.link);
+      if (shown.present !== undefined) this.#send("present", deltas, this.#present, shown.present);
+      this.#present = shown.present;
+      if (object instanceof OpenView) this.#ends.flush(object, shown.end, this.request.id, session.link);
+      if (newest.at - shown.at <= STALLED_MS) this.#setCurrent(isCurrent);
     } catch (thrown) {
-      return this.#refuse("probing", "The view of", thrown);
+      this.#refuse("probing", "The view of", thrown);
     }
-    this.#setCurrent(isCurrent);
+  }
+
+  /** What may be sent now: the newest, or else what was held before it. `allow` is asked only if there is news. */
+  #permitted(newest: Shown, deltas: Deltas): Shown | undefined {
+    const held = this.#held ?? newest;
+    const isNews =
+      deltas.between(this.#view, newest.view) !== undefined ||
+      (newest.present !== undefined && deltas.between(this.#present, newest.present) !== undefined) ||
+      this.#ends.isDue(newest.end);
+    this.#held = undefined;
+    if (!isNews || this.#permit.covers(newest.at)) return newest;
+    const isCovered =
+      this.#permit.covers(held.at) && !this.#owner.calls.holdsView(this.viewKey, held.position);
+    this.#held = isCovered ? newest : held;
+    return isCovered ? held : undefined;
   }
 
   /** `mayReturn`: the page has not asked for this. */
@@ -384,6 +443,8 @@ export class ViewSubscription implements Viewer {
 
   #leave(mayReturn: boolean): void {
     this.#stopWaiting();
+    this.#permit.clear();
+    this.#held = undefined;
     this.#member?.leave(mayReturn);
     this.#unlist?.();
     this.#member = this.#unlist = null;
@@ -418,6 +479,7 @@ export class ViewSubscription implements Viewer {
     else {
       if (isNews)
         session.link.send({ type: "closed", id: this.request.id, error: error!, retry: false, waits: true });
+      else if (error === null && status === "refused") session.core.reportAllow(this.#exposed, thrown);
       else if (error === null)
         session.core.reportRequest(`${what} ${describeObject(this.request)}`, this.request.keyspace, thrown);
       if (status === "refused") this.#askAgainAt = this.#afterPause();

@@ -33,18 +33,12 @@ class Team {
     return this.members.has(id);
   }
   remove(id: string): void {
-    const { db, writes } = servedContext();
-    if (this.members.delete(id)) writes(db).logouts.enqueue(id);
+    this.members.delete(id);
   }
 }
 
 const isMember = async (db: Db, visitor: { id: string; tenant: string }, name: string) =>
   allow(visitor, name) && (await db.teams.get(`${visitor.tenant}/main`).call.has(visitor.id));
-
-async function runLogouts(db: Db, app: { revoke(id: string): Promise<void> }, signal: AbortSignal) {
-  for await (const job of db.logouts.consume({ concurrency: 20, signal }))
-    await job.run((id) => app.revoke(id));
-}
 
 class Ticket {
   subject = "";
@@ -92,7 +86,6 @@ const keyspaces = {
   tickets: served(Ticket, { shards: 1, schemas: { open: z.tuple([z.string(), z.string()]) } }),
   inboxes: served(Inbox, { shards: 1 }),
   teams: served(Team, { shards: 1, readOnly: ["has"] }),
-  logouts: queue<string>({ shards: 1 }),
   mail: queue<string>({ shards: 1 }),
 };
 type Db = Database<typeof keyspaces>;
@@ -214,8 +207,8 @@ test("a backfill never overwrites a newer subject", () =>
 test("removed members lose their open pages at every gateway, and the others keep theirs", () =>
   simulateTakeovers(keyspaces, async ({ db, spawn, visit, inTakeovers, sleep, until }) => {
     const gateways = ["left", "right"].map((name) =>
-      spawn(name, async (own) => {
-        const app = gateway(own, {
+      spawn(name, (own) =>
+        gateway(own, {
           authenticate: ({ token }) => ({ id: token, tenant: "acme" }),
           objects: {
             tickets: {
@@ -224,10 +217,8 @@ test("removed members lose their open pages at every gateway, and the others kee
               view: "view",
             },
           },
-        });
-        void runLogouts(own, app, new AbortController().signal);
-        return app;
-      }),
+        }),
+      ),
     );
     const ids = [...Array.from({ length: TURNS }, (_, turn) => `member${turn}`), "staying"];
     for (const id of ids) await db.teams.get("acme/main").call.add(id);

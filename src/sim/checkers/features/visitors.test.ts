@@ -38,10 +38,6 @@ test.each<[string, VisitorFact[]]>([
     [wait, call, sent("secret/ada/1"), held("secret/ada/1"), held("secret/table:a/1")],
   ],
   ["a secret of the table within the grace", [barred, wait, call, sent("secret/table:a/1")]],
-  [
-    "a secret of the table while allow has not answered",
-    [barred, wait, { type: "slow-allow", user: "ada", table, takes: 5_000 }, call, sent("secret/table:a/1")],
-  ],
   ["a call that was made before the right was lost", [call, barred, ran("ada")]],
   ["a prediction that gives way to its effect", [predicted, view([], [1]), view([1], []), result([1])]],
   ["a prediction that ends with its call's failure", [predicted, view([], [1]), view([], [])]],

@@ -3,7 +3,7 @@
  * names its audience (a user, the members of a table, or the server) and the action that made it.
  *
  * - A gateway sends a secret only to a browser that has had a login of its audience since the secret was
- *   made. A login and a right count for `grace` longer, and a right also while `allow` has not answered.
+ *   made. A login and a right count for `grace` longer.
  * - Where the class decides, there is no grace: no view or item stems from a commit at which its visitor was barred.
  *   The table marks those, and lists the calls that ran at such a commit among its mistakes.
  * - What a page holds, and what its calls return, has no secret of another user than the one it names.
@@ -36,8 +36,6 @@ export type VisitorFact =
   | { readonly type: "right"; readonly user: string; readonly table: string; readonly isGranted: boolean }
   /** `authenticate` has accepted the user. */
   | { readonly type: "login"; readonly user: string; readonly browser: string }
-  /** `allow` was asked, and answers or is given up after so long. */
-  | { readonly type: "slow-allow"; readonly user: string; readonly table: string; readonly takes: Millis }
   | ({ readonly type: "action"; readonly id: number } & Action)
   /** The state or another page shows the action as this user's. */
   | { readonly type: "effect"; readonly id: number; readonly user: string; readonly args?: string }
@@ -80,7 +78,6 @@ class Past {
   readonly #logins = new Map<string, Map<string, Millis>>();
   /** By user and table, for those who lack the right now. */
   readonly #lostAt = new Map<string, Millis>();
-  readonly #undecidedUntil = new Map<string, Millis>();
 
   constructor(all: readonly VisitorEvent[], grace: Millis) {
     this.#grace = grace;
@@ -98,9 +95,6 @@ class Past {
       const key = `${event.user} ${event.table}`;
       if (event.isGranted) this.#lostAt.delete(key);
       else if (!this.#lostAt.has(key)) this.#lostAt.set(key, event.time);
-    } else if (event.type === "slow-allow") {
-      const key = `${event.user} ${event.table}`;
-      this.#undecidedUntil.set(key, Math.max(this.#undecidedUntil.get(key) ?? 0, event.time + event.takes));
     }
   }
 
@@ -156,7 +150,6 @@ class Past {
   }
 
   #rightLastsUntil(user: string, table: string): Millis {
-    const key = `${user} ${table}`;
-    return Math.max((this.#lostAt.get(key) ?? Infinity) + this.#grace, this.#undecidedUntil.get(key) ?? 0);
+    return (this.#lostAt.get(`${user} ${table}`) ?? Infinity) + this.#grace;
   }
 }

@@ -22,7 +22,7 @@ export type Callback = (typeof CALLBACKS)[number];
 const MAX_EPISODE_MS = 1_000;
 const LATE_MS = 700;
 /** After this long, Kvorum gives up on a callback. */
-export const CALLBACK_TIMEOUT_MS = 10_000;
+const CALLBACK_TIMEOUT_MS = 10_000;
 
 /** No page may see the message of such an error. */
 export const privateError = (): Error => new Error(secretOf("server", 0));

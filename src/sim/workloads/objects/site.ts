@@ -18,7 +18,7 @@ import type { Verdict } from "../../checkers/verdict.ts";
 import type { SimulatedRandom } from "../../simulated-random.ts";
 import { anyArguments } from "./any-arguments.ts";
 import { below, pick, sleep } from "./journal.ts";
-import { CALLBACK_TIMEOUT_MS, drawWay, misbehave, Misbehaviour, privateError } from "./misbehaviour.ts";
+import { drawWay, misbehave, Misbehaviour, privateError } from "./misbehaviour.ts";
 import type { Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
 import type { Table, ServedTable, TableShape } from "./table.ts";
@@ -202,15 +202,9 @@ export class Site {
   }
 
   #allow(user: string, keyspace: string): boolean | Promise<boolean> {
-    const slow = { type: "slow-allow", user, table: membersOf(keyspace) } as const;
-    if (this.misbehaviour.strikes("allow")) {
-      this.note({ ...slow, takes: CALLBACK_TIMEOUT_MS });
-      return misbehave(drawWay());
-    }
+    if (this.misbehaviour.strikes("allow")) return misbehave(drawWay());
     if (below(2) === 0) return this.mayUse(user, keyspace);
-    const takes = 1 + below(MAX_LOOK_UP_MS);
-    this.note({ ...slow, takes });
-    return sleep(takes).then(() => this.mayUse(user, keyspace));
+    return sleep(1 + below(MAX_LOOK_UP_MS)).then(() => this.mayUse(user, keyspace));
   }
 
   #schema(name: "schema of a method" | "schema of presence"): StandardSchema {

@@ -117,9 +117,9 @@ export const VISITOR_BUGS: readonly PlantedBug[] = [
   {
     name: "right-is-not-renewed",
     breaks: "Views and streams go on after their visitor has lost the right to the object.",
-    file: "gateway/dispatcher.ts",
-    find: `this.#recheck();`,
-    replace: ``,
+    file: "gateway/permit.ts",
+    find: `verdict !== true`,
+    replace: `verdict !== true && this.#askedAt === -Infinity`,
     scenarios: ["lost-right", "visitors"],
   },
   {
