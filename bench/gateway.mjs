@@ -1,13 +1,15 @@
 /**
  * Gateways on three nodes, with pages on real WebSockets. A run fails if a call is lost or done twice.
  *
- *   node bench/gateway.mjs [--only idle,rooms,field,kills,deploys] [--peers colyseus,rivet]
+ *   node bench/gateway.mjs [--only idle,rooms,field,rights,kills,deploys] [--peers colyseus,rivet]
  *     [--visitors 10000] [--rooms 100x10@50,1x1000@4] [--seconds 20] [--kind served] [--port 24600]
- *     [--rounds 5] [--profile FOLDER]
+ *     [--rounds 5] [--viewers 1000] [--against DIST] [--profile FOLDER]
  *
  *   idle    the memory of a gateway with --visitors in rooms of 10, and their return to another after kill -9
  *   rooms   the time from a call until the last visitor of its room has seen it, and the server's processor time
  *   field   the bytes and the gateway's processor time for one changed field of a 1 MiB view
+ *   rights  the updates that --viewers of one busy served object get while `allow` reads another object. With
+ *           --against, servers of that `dist` folder take turns with those of this build
  *   kills   the longest such time around kill -9 of a gateway, an owner and the leading node
  *   deploys the longest such time while the oldest of three servers, each gateway and owner, leaves 100 visitors
  *
@@ -17,7 +19,7 @@
  * servers and visitors run on Node.js 22. `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster, profileFlags, sleep, ticks } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
@@ -36,18 +38,20 @@ import { markdown, spread, whole } from "./lib/table.mjs";
  */
 
 const flags = readFlags({
-  only: "idle,rooms,field,kills,deploys",
+  only: "idle,rooms,field,rights,kills,deploys",
   peers: undefined,
   visitors: 10_000,
   rooms: "100x10@50,1x1000@4",
   seconds: 20,
   rounds: 5,
+  viewers: 1000,
+  against: undefined,
   kind: "served",
   port: 24600,
   profile: undefined,
 });
 /** @type {Record<string, () => Promise<void>>} */
-const PARTS = { idle, rooms, field, kills, deploys };
+const PARTS = { idle, rooms, field, rights, kills, deploys };
 /** @type {Record<string, { product: "colyseus" | "rivet", name: string, atOnce?: boolean }>} */
 const PEERS = {
   colyseus: { product: "colyseus", name: "@colyseus/core" },
@@ -78,7 +82,7 @@ function launch(file, nodeFlags = []) {
   return new Remote(peers.length > 0 ? NODE_22 : process.execPath, [...nodeFlags, path]);
 }
 
-/** @param {{ serves?: boolean, port?: number }} options */
+/** @param {Omit<Parameters<ServerOrders["kvorum"]>[0], "url" | "kind"> & { kind?: string }} options */
 async function startServer(options) {
   const server = launch("server.mjs", profileFlags(flags.profile));
   await server.ask("kvorum", { url: cluster.url, kind: flags.kind, ...options });
@@ -196,6 +200,55 @@ async function field() {
   const cost = `frames of at most ${bytes} bytes with the result, ${ms((gateway.cpu() - cpu) / votes)} of CPU`;
   console.log(`one field of a view of ${whole(size)} bytes: ${cost}`);
   await stop(visitors, gateway, owner);
+}
+
+async function rights() {
+  const builds = [...(flags.against === undefined ? [] : [flags.against]), undefined];
+  /** @type {Awaited<ReturnType<typeof measureRights>>[][]} */
+  const results = builds.map(() => []);
+  for (let round = 0; round < flags.rounds; round++)
+    for (const at of round % 2 === 0 ? builds.keys() : [...builds.keys()].reverse())
+      results[at].push(await measureRights(builds[at]));
+  const rows = results.map((rounds, at) => [
+    builds[at] ?? "this build",
+    spread(rounds.map(({ rate }) => rate)),
+    spread(rounds.map(({ rate }, round) => (100 * rate) / results[0][round].rate)),
+    spread(rounds.map(({ cpu }) => cpu)),
+    spread(rounds.map(({ calls }) => calls)),
+    spread(rounds.map(({ questions }) => questions)),
+  ]);
+  const titles = ["updates/s", "% of the first", "gateway's CPU an update, µs", "changes/s", "allow/s"];
+  console.log(markdown(["build", ...titles], rows));
+}
+
+/** @param {string | undefined} dist */
+async function measureRights(dist) {
+  const options = { kind: "served", asksTeam: true, ...(dist && { build: pathToFileURL(`${dist}/`).href }) };
+  const owner = await startServer({ ...options, serves: true });
+  const gateway = await startServer({ ...options, port: FIRST_PORT });
+  const viewers = launch("visitors.mjs");
+  await viewers.ask("route", FIRST_PORT);
+  await viewers.ask("watch", flags.viewers);
+  await owner.ask("keepBusy", flags.seconds / 2);
+  const count = async () => [
+    await viewers.ask("updates"),
+    await gateway.ask("questions"),
+    gateway.cpu(),
+    now(),
+  ];
+  const before = await count();
+  const calls = await owner.ask("keepBusy", flags.seconds);
+  const [updates, questions, cpu, time] = (await count()).map((value, at) => value - before[at]);
+  await stop(viewers, gateway);
+  await owner.ask("drain");
+  await owner.stop();
+  const seconds = time / 1e6;
+  return {
+    rate: updates / seconds,
+    cpu: cpu / updates,
+    calls: calls / seconds,
+    questions: questions / seconds,
+  };
 }
 
 async function kills() {

@@ -33,6 +33,19 @@ class Room {
 
 const schemas = { fill: z.tuple([z.int()]), vote: z.tuple([z.int()]) };
 
+class Team {
+  removed = new Set();
+
+  has(id = "") {
+    return !this.removed.has(id);
+  }
+}
+
+/** The build that is measured: `dist` of this checkout, unless an order names another. */
+let dist = new URL("../../../dist/", import.meta.url).href;
+let questions = 0;
+/** @type {() => Promise<unknown>} */
+let add;
 /** @type {() => Promise<unknown>} */
 let write;
 /** @type {() => Promise<unknown>} */
@@ -44,32 +57,46 @@ let drain;
  * @param {string} kind
  */
 async function connect(url, kind) {
-  const client = await import("../../../dist/entries/client.js");
+  /** @type {typeof import("../../../dist/entries/client.js")} */
+  const client = await import(`${dist}entries/client.js`);
+  const teams = client.served(Team, { readOnly: ["has"] });
   const rooms = kind === "served" ? client.served(Room, { schemas }) : client.replicated(Room, { schemas });
-  return client.connect(url, { keyspaces: { rooms, plain: client.counter() }, ensure: true });
+  return client.connect(url, { keyspaces: { rooms, teams, plain: client.counter() }, ensure: true });
 }
 
-/** @param {Awaited<ReturnType<typeof connect>>} db */
-async function gatewayOf(db) {
-  const { gateway } = await import("../../../dist/entries/gateway.js");
+/**
+ * @param {Awaited<ReturnType<typeof connect>>} db
+ * @param {boolean} [asksTeam]
+ */
+async function gatewayOf(db, asksTeam) {
+  /** @type {typeof import("../../../dist/entries/gateway.js")} */
+  const { gateway } = await import(`${dist}entries/gateway.js`);
+  /** @param {{ id: string }} visitor */
+  const isMember = ({ id }) => (questions++, db.teams.get("main").call.has(id));
   return gateway(db, {
     authenticate: ({ token }) => ({ id: token }),
-    objects: { rooms: { expose: ["add", "fill", "vote"], allow: () => true, view: "view" } },
+    objects: {
+      rooms: { expose: ["add", "fill", "vote"], allow: asksTeam ? isMember : () => true, view: "view" },
+    },
   });
 }
 
 const orders = {
   /**
    * Without a port it has no gateway.
-   * @param {{ url: string, kind: string, port?: number, serves?: boolean }} options
+   * @param {{ url: string, kind: string, port?: number, serves?: boolean, build?: string, asksTeam?: boolean }} options
    */
-  async kvorum({ url, kind, port, serves }) {
+  async kvorum({ url, kind, port, serves, build, asksTeam }) {
+    dist = build ?? dist;
     const db = await connect(url, kind);
     write = () => db.plain.increment("key");
     const owner = serves && "serve" in db.rooms ? await db.rooms.serve() : undefined;
+    const teamOwner = serves && asksTeam ? await db.teams.serve() : undefined;
+    drain = () => Promise.all([owner?.drain(), teamOwner?.drain()]);
+    if ("get" in db.rooms) add = db.rooms.get("busy-0").call.add;
     if (port === undefined) return;
     const server = createServer();
-    const app = (await gatewayOf(db)).attach(server);
+    const app = (await gatewayOf(db, asksTeam)).attach(server);
     drain = async () => {
       server.close();
       await app.drain();
@@ -79,6 +106,16 @@ const orders = {
   },
 
   drain: () => drain(),
+
+  /** How often `allow` has asked the team. */
+  questions: () => questions,
+
+  /** Changes the room "busy-0" with one call after the other. Returns their number. */
+  async keepBusy(seconds = 0) {
+    let calls = 0;
+    for (const end = now() + 1e6 * seconds; now() < end; calls++) await add();
+    return calls;
+  },
 
   /** The microseconds of one plain write. */
   async write() {

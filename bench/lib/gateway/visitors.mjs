@@ -25,6 +25,7 @@ const TIMEOUT_US = 60e6;
 let ports;
 let connections = 0;
 let visitors = 0;
+let updates = 0;
 /** @type {(frame: Buffer) => void} */
 let onFrame = () => undefined;
 /** @type {Room[]} */
@@ -125,6 +126,16 @@ const orders = {
       await Promise.all(Array.from({ length: JOINING_AT_ONCE }, admit));
     }
   },
+
+  /** Viewers of the room "busy-0", which count their updates. */
+  async watch(count = 0) {
+    for (let left = count; left > 0; left -= JOINING_AT_ONCE)
+      await Promise.all(
+        Array.from({ length: Math.min(left, JOINING_AT_ONCE) }, () => JOIN.kvorum("busy-0", () => updates++)),
+      );
+  },
+
+  updates: () => updates,
 
   untilAllAreBack: () =>
     until("all are back", () =>

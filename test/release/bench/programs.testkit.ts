@@ -69,8 +69,9 @@ export const RUNS = {
     },
     {
       command:
-        "gateway.mjs --smoke --only idle,rooms,field --visitors 20 --rooms 2x3@20 --seconds 0.1 --port PORT",
-      prints: /20 idle visitors: \d+ MiB[^]*2x3@20 kvorum: median .*% busy[^]*at most \d+ bytes/,
+        "gateway.mjs --smoke --only idle,rooms,field,rights --rounds 1 --viewers 3 --visitors 20 --rooms 2x3@20 --seconds 0.1 --port PORT",
+      prints:
+        /20 idle visitors: \d+ MiB[^]*2x3@20 kvorum: median .*% busy[^]*at most \d+ bytes[^]*this build \| \d/,
     },
     {
       command: "gateway.mjs --smoke --only deploys --rounds 1 --port PORT",
