@@ -83,7 +83,8 @@ class ObjectCompanion<K extends Keyspaces> implements Companion {
   constructor(cluster: SimulatedCluster, workload: ObjectWorkload<K>, options: SimulationOptions) {
     const { seed, mix, schedule, faults } = options;
     const isCalm = mix === "calm" && (schedule ?? faults) === undefined;
-    const { client } = workload;
+    // The cluster's faults last longer here than in a program's tests, and a workload takes a failed call for a stuck one.
+    const client = { timeout: 60_000, ...workload.client };
     this.stage = new Stage(cluster, { seed, client, faults: isCalm ? [] : FAULT_KINDS, nemesis: null });
     this.recorder = new Recorder(cluster.scheduler);
     this.#workload = workload;

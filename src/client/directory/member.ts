@@ -36,6 +36,8 @@ export interface MemberTerms
   readonly instance: string;
   /** Whether it asks for its keys back after a lost lease. Default: true. */
   readonly resumes?: boolean;
+  /** For how long it tries to get its first lease. Default: the client's timeout. */
+  readonly joinTimeout?: Millis;
   readonly idle?: Millis | undefined;
   readonly hotKeys?: HotKeys | undefined;
   readonly load?: (requestsPerSecond: number) => number | undefined;
@@ -97,7 +99,7 @@ export class Member {
 
   start(): void {
     const { driver, key, timeout } = this.#remote;
-    this.#join(leaseClock(this.#remote, this.#terms).now() + timeout);
+    this.#join(leaseClock(this.#remote, this.#terms).now() + (this.#terms.joinTimeout ?? timeout));
     if (this.#phase === "over") return;
     this.#forgetClient = driver.onClose(() => {
       this.close(closedError());

@@ -11,8 +11,8 @@ import { SimulatedClientTransport } from "../typed/simulated-client-transport.ts
 import type { Application } from "./application.ts";
 import { runAs, type Runtime } from "./globals.ts";
 
-/** Longer than faults keep a cluster from serving, unless they never end. */
-const TIMEOUT_MS: Millis = 60_000;
+/** Longer than faults keep a cluster from serving. A program cannot handle a failure to connect, since it has not begun. */
+const OPEN_TIMEOUT_MS: Millis = 60_000;
 
 /** The key of a client's option that has another build open it, for tests beside a release. */
 export const OPEN_CLIENT: unique symbol = Symbol("openClient");
@@ -85,7 +85,7 @@ export class Incarnation implements Runtime {
   /** Opens its only client, and creates the keyspaces that are missing. */
   async connect<K extends Keyspaces>(options: ClientOptions<K> & OfBuild): Promise<Database<K>> {
     const runtime = { clock: this.clock, random: this.random.fork("client"), name: this.name };
-    const defaults = { ensure: true, directories, timeout: TIMEOUT_MS, openTimeout: TIMEOUT_MS };
+    const defaults = { ensure: true, directories, openTimeout: OPEN_TIMEOUT_MS };
     const open = options[OPEN_CLIENT] ?? openClient;
     const db = await open<K>(this.transport, runtime, { ...defaults, ...options });
     this.#client = db;

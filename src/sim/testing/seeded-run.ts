@@ -18,7 +18,7 @@ export interface Outcome extends Run {
 }
 
 const START_LIMIT_MS = 30_000;
-/** Faults without a break could keep a call from ending within its timeout of 60 s. */
+/** Faults without a break could keep a process from connecting, and a test from ever ending. */
 const SUSPEND_EVERY_MS = 35_000;
 
 export async function runWithSeed<K extends Keyspaces>(

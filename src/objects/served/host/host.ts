@@ -35,7 +35,7 @@ import { directoryOf } from "../caller/requests.ts";
 import { Liveness } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
-import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
+import { DEFAULT_CALL_TIMEOUT_MS, checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
 import { ALARM } from "../timers/table.ts";
 import { DEFAULT_LIMITS, LIMITS, type Limits } from "../capacity/limits.ts";
@@ -230,6 +230,8 @@ export class ServerHost implements HostServices {
     const { driver, defaultTimeout } = this.caller;
     const { url = `kvorum:${this.server}`, weight = 1, ttl, idle, methodTimeout, onStatus } = this.#terms;
     const { zone = "" } = driver.status();
+    // As long as its callers wait, so that a failover does not end a program that is starting.
+    const joinTimeout = Math.max(DEFAULT_CALL_TIMEOUT_MS, defaultTimeout);
     let timer: TimerHandle | undefined;
     let announced: Promise<void> | undefined;
     // Once for each lease. The first status is told only after `Serving.start` has resolved.
@@ -237,7 +239,7 @@ export class ServerHost implements HostServices {
     try {
       await new Promise<void>((resolve, reject) => {
         this.#opening = (error) => (error === undefined ? resolve() : reject(error));
-        timer = driver.clock.setTimer(defaultTimeout, () =>
+        timer = driver.clock.setTimer(joinTimeout, () =>
           reject(
             new KvorumError("unreachable", `"${this.names.keyspace}" did not answer the server in time.`),
           ),
@@ -266,6 +268,7 @@ export class ServerHost implements HostServices {
           instance: this.server,
           settleDelay: SETTLE_DELAY_MS,
           resumes: false,
+          joinTimeout,
           watchedTtl: () => this.#liveness.leaseMs,
         },
       );
