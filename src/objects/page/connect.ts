@@ -8,6 +8,7 @@ import type { PageOptions } from "./options.ts";
 import type { Predict } from "./predictions.ts";
 import type { RemoteObject } from "./remote-object.ts";
 import { PageSession } from "./session.ts";
+import { onNews } from "./store.ts";
 import {
   type ListActions,
   NOT_OPEN,
@@ -54,17 +55,14 @@ function reference(session: PageSession, address: Address): PageObject {
   };
   const find = (): RemoteObject | undefined => session.find(address);
   const snapshot = (): ObjectSnapshot => find()?.store.value ?? NOT_OPEN;
-  // Listeners are wrapped, so that one function can be subscribed twice.
-  const subscribe: PageObject["subscribe"] = (listener) =>
-    session.hold(
-      address,
-      ({ store }) => store.listeners,
-      (value: ObjectSnapshot) => listener(value),
-    );
+  const watch: PageObject["subscribe"] = (listener) =>
+    session.hold(address, ({ store }) => store.listeners, listener);
+  const subscribe: PageObject["subscribe"] = (listener) => watch(onNews(listener, snapshot(), "pending"));
 
   return withFields<Omit<PageObject, keyof ObjectSnapshot> & ListActions & PlaceholderSupport>({
     "~predict": (view) => find()?.predictions.applyTo(view) ?? view,
     "~login": () => session.logins.current(),
+    "~watch": (listener) => watch(() => listener()),
     snapshot,
     subscribe,
     call: callsWith(),
@@ -115,7 +113,8 @@ export function connectPage<App extends AppType>(url = "/kvorum", options: PageO
   const page = withFields({
     keyspaces,
     snapshot: () => session.store.value,
-    subscribe: (listener: (snapshot: PageSnapshot) => void) => session.subscribe((value) => listener(value)),
+    subscribe: (listener: (snapshot: PageSnapshot) => void) =>
+      session.subscribe(onNews(listener, session.store.value)),
     reconnect: () => session.reconnect(),
     clearKeptCalls: async () => session.keeper?.clear(),
     close: () => session.close(),

@@ -640,3 +640,50 @@ test.each([
   }
   expect(errors).toMatchObject(reported);
 });
+
+test.each(["call", "prediction", "two predictions"])("a listener's %s is made once", async (kind) => {
+  const { list, welcome, say, sent } = scene();
+  const shown: unknown[] = [];
+  list.subscribe(({ view }) => shown.push(view));
+  const answer = (): void => {
+    if (list.view?.[0] !== "offer") return;
+    void (kind === "call" ? list.call : list.optimistic((items) => [...items, "seen"])).add("seen");
+  };
+  const listeners = kind === "two predictions" ? [answer, answer] : [answer];
+  for (const listener of listeners) list.subscribe(listener);
+  await welcome();
+  shown.length = 0;
+  await say(view(1, toWire(["offer"])));
+  expect(shown.at(-1)).toEqual(["offer", ...(kind === "call" ? [] : listeners.map(() => "seen"))]);
+  await say(view(1, toWire([])), ...listeners.map((_, at) => result(at + 1)));
+  expect([sent("call").length, shown.at(-1)]).toEqual([listeners.length, []]);
+});
+
+test("pending runs the listeners of the connection, unless they have called, and not those of an object", async () => {
+  const { page, list, welcome, say, sent } = scene();
+  const counts: number[] = [];
+  const listener = vi.fn<() => void>();
+  list.subscribe(listener);
+  page.subscribe(({ pending }) => counts.push(pending));
+  page.subscribe(({ status }) => status === "live" && [list.call.add(1), list.call.add(2)]);
+  await welcome();
+  listener.mockClear();
+  await say(result(1));
+  await say(result(2));
+  expect([sent("call").length, counts.slice(-3), listener.mock.calls]).toEqual([2, [2, 1, 0], []]);
+});
+
+test("the listeners of many objects call one after another", async () => {
+  const { page, welcome, say } = scene();
+  const ids = Array.from({ length: 20 }, (_, at) => at + 1);
+  let [depth, deepest] = [0, 0];
+  for (const list of ids.map((id) => page.lists.get(`${id}`)))
+    list.subscribe((snapshot) => {
+      deepest = Math.max(deepest, ++depth);
+      if (snapshot.view) void list.call.add(1);
+      depth--;
+    });
+  await welcome();
+  await say(...ids.map((id) => view(id, toWire([]))));
+  expect([page.pending, deepest]).toEqual([20, 1]);
+});

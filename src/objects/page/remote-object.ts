@@ -2,6 +2,7 @@
  * What a page knows of one object, or of one of its named views, for as long as it has subscribers or unanswered
  * calls.
  */
+import { notify } from "../../client/user-code.ts";
 import type { LiveStatus } from "../../client/watch/status.ts";
 import { applyDelta } from "../protocol/delta.ts";
 import {
@@ -21,7 +22,7 @@ import { loginChanged, type Owner } from "./logins.ts";
 import type { Timer } from "./options.ts";
 import { Predictions } from "./predictions.ts";
 import type { Runtime } from "./runtime.ts";
-import { Store, tell } from "./store.ts";
+import { Store } from "./store.ts";
 import { NOT_OPEN, type ObjectSnapshot } from "./types.ts";
 
 export class RemoteObject {
@@ -148,7 +149,9 @@ export class RemoteObject {
     } else if (type === "dropped") onError(new PageError(message.error));
     else if (type === "event") {
       const from = this.#present.find(({ key }) => key === message.from);
-      tell(this.eventListeners, onError, (): [unknown, typeof from] => [fromWire(message.data), from]);
+      const listeners = this.eventListeners;
+      for (const listener of Array.from(listeners))
+        notify(() => listeners.has(listener) && listener(fromWire(message.data), from), onError);
     } else if (type === "closed") {
       const { error, retry } = message;
       this.reset(retry ? "offline" : "closed", new PageError(error));

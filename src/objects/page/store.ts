@@ -1,15 +1,30 @@
 /** A value that is replaced when one of its fields changes, as `useSyncExternalStore` expects. */
+import { Turns } from "../../client/turns.ts";
 import { notify } from "../../client/user-code.ts";
 
-/** A listener that throws does not keep the others from hearing. */
-export function tell<Args extends unknown[]>(
-  listeners: ReadonlySet<(...args: Args) => void>,
-  report: (error: unknown) => void,
-  args: () => Args,
-): void {
-  for (const listener of Array.from(listeners))
-    notify(() => listeners.has(listener) && listener(...args()), report);
-}
+/** For all stores, since a call changes several. */
+const turns = new Turns();
+
+const isSame = <T extends object>(next: T, old: T, ignored?: string): boolean =>
+  (Object.keys(next) as (keyof T)[]).every(
+    (field) => field === ignored || Object.is(next[field], old[field]),
+  );
+
+/**
+ * Runs a program's listener if a field other than `ignored` differs from what it was last `told`. Once it has made a
+ * call, it ignores `pending`, or the end of each call would make it call again.
+ */
+export const onNews =
+  <T extends object>(listener: (value: T) => unknown, told: T, ignored?: "pending") =>
+  (value: T): unknown => {
+    if (isSame(value, told, ignored)) return undefined;
+    const { changes } = turns;
+    try {
+      return listener((told = value));
+    } finally {
+      if (changes !== turns.changes) ignored = "pending";
+    }
+  };
 
 export class Store<T extends object> {
   declare value: T;
@@ -22,10 +37,8 @@ export class Store<T extends object> {
   }
 
   set(next: T): void {
-    if ((Object.keys(next) as (keyof T)[]).every((field) => Object.is(next[field], this.value[field])))
-      return;
+    if (isSame(next, this.value)) return;
     this.value = next;
-    // A listener may make a call, after which the others must get the newer value.
-    tell(this.listeners, this.#report, (): [T] => [this.value]);
+    turns.tell(this.listeners, (listener) => notify(() => listener(this.value), this.#report));
   }
 }

@@ -84,7 +84,7 @@ export interface ObjectActions<S extends ObjectShape = ObjectShape> {
 
 /** A reference to an object. It costs nothing, and all references with one name show the same. */
 export interface PageObject<S extends ObjectShape = ObjectShape> extends ObjectSnapshot<S>, ObjectActions<S> {
-  /** Opens the object, and calls `listener` after each change. Returns the function that ends it. */
+  /** Opens the object, and calls `listener` after each change but those of `pending`. Returns the function that ends it. */
   readonly subscribe: (listener: (snapshot: ObjectSnapshot<S>) => void) => () => void;
   /** Returns the same object until something changes. */
   readonly snapshot: () => ObjectSnapshot<S>;
@@ -97,6 +97,8 @@ export interface PlaceholderSupport {
   readonly "~predict": (view: unknown) => unknown;
   /** Changes whenever the login may have. */
   readonly "~login": () => string;
+  /** As `subscribe`, but also for a change of `pending`. */
+  readonly "~watch": (listener: () => void) => () => void;
 }
 
 export interface ListActions {

@@ -95,7 +95,7 @@ export function useView(
   }, [keyspace, key]);
   const { object } = opened;
   const snapshot = useSyncExternalStore(
-    typeof name === "string" ? object.subscribe : subscribeToNothing,
+    typeof name === "string" ? object["~watch"] : subscribeToNothing,
     object.snapshot,
     notOpen,
   );
@@ -139,7 +139,7 @@ export function useViews(
     let [snapshots, shown] = [objects.map(() => NOT_OPEN), unopened];
     return {
       subscribe(listener: () => void) {
-        const stops = objects.map((object) => object.subscribe(listener));
+        const stops = objects.map((object) => object["~watch"](listener));
         return () => stops.forEach((stop) => stop());
       },
       snapshot() {

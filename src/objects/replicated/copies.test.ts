@@ -289,3 +289,25 @@ test.each([
 ])("a wrong declaration is refused (%#)", (options, message) => {
   expect(() => replicated(Tape, options as never)).toThrow(message);
 });
+
+test("a listener's optimistic call is made once, and a prediction that changes nothing runs no listener", () =>
+  told(async (scene) => {
+    const [ann, bob] = [await scene.process(TAPES), await scene.process(TAPES)];
+    let runs = 0;
+    const shown: number[] = [];
+    bob.copy.subscribe(({ items }) => shown.push(items.length));
+    bob.copy.subscribe(({ items }) => {
+      runs++;
+      if (items[0] === "offer" && bob.copy.calls === 1) void bob.copy.optimistic.add("seen");
+    });
+    await ann.copy.call.add("offer");
+    await scene.sleep(1000);
+    expect([ann.copy.state.items, shown.slice(0, 2)]).toEqual([
+      ["offer", "seen"],
+      [1, 2],
+    ]);
+    runs = 0;
+    await expect(bob.copy.optimistic.addAndFail("x")).rejects.toThrow("no room");
+    await scene.sleep(1000);
+    expect(runs).toBe(0);
+  }));

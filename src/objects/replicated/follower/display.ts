@@ -13,6 +13,9 @@ import { SMALL_STATE_BYTES } from "./snapshots.ts";
 const isSlowToUndo = <T extends object>({ runner, pending }: Replica<T>): boolean =>
   runner.state.size > SMALL_STATE_BYTES && pending.some(({ run }) => run?.steps.some(removesKey));
 
+const areSame = (one: readonly PendingCall[], other: readonly PendingCall[]): boolean =>
+  one.length === other.length && one.every((call, at) => call === other[at]);
+
 export class Display<T extends object> {
   state!: ObjectState<T>;
   /** Whether the stored state lacks fields of the class. */
@@ -28,6 +31,8 @@ export class Display<T extends object> {
   #isBare = true;
   /** The calls that `state` predicts. */
   #predicted: PendingCall[] = [];
+  /** Those of them that change it. */
+  #effective: PendingCall[] = [];
 
   constructor(setup: CopySetup<T>, queue: CallQueue) {
     this.#setup = setup;
@@ -52,9 +57,7 @@ export class Display<T extends object> {
       replica.visibleChanges !== this.#visibleChanges ||
       this.state.graph.needsReload;
     const isNew = hasChanged || replica.changes !== this.#replicaChanges;
-    const isSame =
-      calls.length === this.#predicted.length && calls.every((c, at) => c === this.#predicted[at]);
-    if (!isNew && isSame && !this.#isBare) return;
+    if (!isNew && areSame(calls, this.#predicted) && !this.#isBare) return;
     this.clear();
     if (isNew) {
       const [{ runner }, [own]] = [replica, this.#setup.classes];
@@ -67,9 +70,10 @@ export class Display<T extends object> {
     this.addsFields = added !== null;
     if (added !== null) this.#undos.push(added.undo);
     this.#isBare = false;
-    this.#predicted = [];
+    const effective = this.#effective;
+    [this.#predicted, this.#effective] = [[], []];
     for (const call of calls) this.predict(call);
-    if (hasChanged || !isSame) this.changes++;
+    if (hasChanged || !areSame(effective, this.#effective)) this.changes++;
   }
 
   /** Shows one more call. Returns whether the state changed. */
@@ -78,6 +82,7 @@ export class Display<T extends object> {
     const applied = this.state.apply(call.method, call.args, call.predicted!(), false);
     if (!applied.ok || applied.patch === null) return false;
     this.#undos.push(applied.undo);
+    this.#effective.push(call);
     return true;
   }
 

@@ -9,6 +9,7 @@ import type { CallTag } from "../../../api/objects/effects.ts";
 import { BEGINNING, type LinkedEntry, precedes } from "../../../api/types/stream/linked.ts";
 import { closedError } from "../../../client/errors.ts";
 import { inCleanContext, notifyLater } from "../../../client/process/contexts.ts";
+import { Turns } from "../../../client/turns.ts";
 import { notify, readable } from "../../../client/user-code.ts";
 import type { LiveStatus } from "../../../client/watch/status.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
@@ -68,6 +69,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
   firstVersion = 0;
   readonly #setup: CopySetup<T>;
   readonly #options: FollowerOptions;
+  readonly #turns = new Turns();
   readonly #queue = new CallQueue();
   readonly #display: Display<T>;
   readonly #recorder: EffectsRecorder<T>;
@@ -379,8 +381,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
     this.#shownChanges = this.#display.changes;
     this.revision++;
     const report = (error: unknown): void => this.#tell(error);
-    for (const listener of Array.from(this.listeners))
-      if (this.listeners.has(listener)) inCleanContext(() => notify(listener, report));
+    this.#turns.tell(this.listeners, (listener) => inCleanContext(() => notify(listener, report)));
   }
 
   /** Later, so that the handler does not find the copy between two steps. */
