@@ -89,6 +89,8 @@ export interface WatchRequest {
   readonly args: string;
   /** As in `AccessCall`. */
   readonly allow: string | undefined;
+  /** The method is the object's single view, so `allow` is not told its name. */
+  readonly isSingle?: true | undefined;
   /** How many rows of a list are wanted at least. Undefined for another view. */
   readonly rows: number | undefined;
   /** The same for the other side of a list that grows both ways. */
@@ -133,6 +135,8 @@ export interface AccessCall {
   /** From `signatureOfCall`. Default: that of this program's class. */
   readonly signature?: string | undefined;
   readonly id: CallId;
+  /** The page has sent it before, and had no answer. */
+  readonly isRepeated?: boolean | undefined;
   /** From `keyOfUser`. Calls with one key run once, whatever their `id`. */
   readonly idempotencyKey?: string | undefined;
   readonly timeout: Millis;

@@ -12,6 +12,7 @@ import { decodeValue, encodeArguments } from "../classes/encoding.ts";
 import { contained } from "../state/calls/floating.ts";
 import { kindOfMethod, type Method } from "../state/values/inspect.ts";
 import { utf8Length } from "../state/values/storable.ts";
+import { hasUnstoredFields } from "../state/view-run.ts";
 import { Instances } from "../views/instances.ts";
 import { type ViewFunction, Views } from "../views/views.ts";
 import { invalidArguments, Refusal } from "./failures.ts";
@@ -22,8 +23,6 @@ import { toWire, type Wire } from "../protocol/values.ts";
 import { Releases } from "./releases.ts";
 import { checkNames, checkRange, refuseOption } from "./settings.ts";
 import { SlidingWindow } from "./sliding-window.ts";
-
-const STALE = "it is transient, so a gateway lacks what a method has put there.";
 
 export type AnyExposure = Exposure<Record<string, () => void>, Visitor>;
 
@@ -47,7 +46,10 @@ export class Exposed {
   readonly allow: Exclude<AnyExposure["allow"], string>;
   /** The option as the name of a method. */
   readonly allowMethod: string | undefined;
+  /** The single view, if it runs on the gateway's copy. */
   readonly view: ViewFunction | null;
+  /** Its method, if it runs at the owner, because a copy would lack fields. */
+  readonly ownersView: string | undefined;
   readonly views: ReadonlyMap<string, NamedView>;
   readonly presence: PresenceOptions | null;
   readonly instances: Instances;
@@ -98,7 +100,9 @@ export class Exposed {
     this.views = namedViewsOf(where, views, this.access, expose);
     this.releases = new Releases(this.access, this.definition, expose, this.views, this.allowMethod);
     this.#methods = new Set(expose);
-    this.view = this.#viewOf(view);
+    const single = this.#viewOf(view);
+    this.ownersView = typeof view === "string" && hasUnstoredFields(this.definition) ? view : undefined;
+    this.view = this.ownersView === undefined ? single : null;
     this.presence = presence
       ? this.#presenceOf(`${where}.presence`, presence === true ? {} : presence)
       : null;
@@ -122,14 +126,6 @@ export class Exposed {
     return new Views(name, mayOpen, Infinity, {
       instances: this.instances,
       onMissingField: (field) => this.onMissingField(field, "allow"),
-      onTransientField: (field, isMissing) => this.onTransientField(field, isMissing, "allow"),
-      // Rights are refused when in doubt.
-      onStaleField(field) {
-        throw new KvorumError(
-          "bad-request",
-          `allow cannot use this.${field}: ${STALE} Store what allow needs.`,
-        );
-      },
     });
   }
 
@@ -147,29 +143,6 @@ export class Exposed {
     this.#reportOnce(
       `Reading visitor.${field} in ${this.#where}.${option}`,
       new KvorumError("bad-request", problem),
-    );
-  }
-
-  /** A use alone is not refused: the field may be a constant, a memo cache, or a logger that the view does without. */
-  onTransientField(field: string, isMissing: boolean, option: string = "view"): void {
-    const what = `Reading this.${field} in ${this.#where}.${option}`;
-    const lacked = isMissing ? "the dependencies from which it comes" : "whatever methods keep there";
-    const problem = `It is transient, so a gateway lacks ${lacked}. Store it, or use only named views.`;
-    if (isMissing) this.#reportOnce(what, new KvorumError("bad-request", problem));
-    else if (this.#isFirst(what)) console.warn(`kvorum: ${what} may give a wrong result. ${problem}`);
-  }
-
-  /** A view that has not read the change goes on, since it may be using a cache or a constant. */
-  onStaleField(field: string, isRead: boolean): void {
-    if (isRead)
-      throw new KvorumError(
-        "bad-request",
-        `A view cannot use this.${field}: ${STALE} Store what the view needs.`,
-      );
-    const problem = `The view is wrong if it depends on the changes to this.${field}: ${STALE}`;
-    this.#reportOnce(
-      `Following this.${field} in ${this.#where}.view`,
-      new KvorumError("bad-request", `${problem} Store it, or use only named views.`),
     );
   }
 
@@ -276,13 +249,9 @@ export class Exposed {
   }
 
   #reportOnce(what: string, error: unknown): void {
-    if (this.#isFirst(what)) this.#report(what, error);
-  }
-
-  #isFirst(what: string): boolean {
-    if (this.#reported.has(what) || this.#reported.size >= MAX_REPORTED_MISTAKES) return false;
+    if (this.#reported.has(what) || this.#reported.size >= MAX_REPORTED_MISTAKES) return;
     this.#reported.add(what);
-    return true;
+    this.#report(what, error);
   }
 
   #requireSchemas(expose: readonly string[]): void {

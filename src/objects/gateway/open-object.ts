@@ -6,6 +6,7 @@ import type { ObjectFollower } from "../classes/access.ts";
 import { contained } from "../state/calls/floating.ts";
 import type { VisitorIdentity } from "../views/identity.ts";
 import { sharedRead } from "../views/shared-read.ts";
+import { Ticker } from "../views/ticker.ts";
 import { Branch, Copier, sizeOf, type Tree } from "../views/tree.ts";
 import { Views } from "../views/views.ts";
 import type { Exposed } from "./exposed.ts";
@@ -45,6 +46,7 @@ export class OpenObject {
   readonly #host: ObjectHost;
   readonly #views: Views | null;
   readonly #rights: Views | null;
+  readonly #ticker: Ticker;
   readonly #entries = new WeakMap<Present, Tree>();
   #present: Tree | null = null;
   #pausedUntil: Millis = -Infinity;
@@ -53,6 +55,10 @@ export class OpenObject {
   constructor(host: ObjectHost, exposed: Exposed, presence: Presence, name: string) {
     const { access, view } = exposed;
     this.#host = host;
+    this.#ticker = new Ticker(host.clock, () => {
+      for (const views of [this.#views, this.#rights]) views?.onTick(host.clock.now());
+      this.#announce();
+    });
     this.#views = view === null ? null : new Views(name, view, host.settings.limits.viewBytes, exposed);
     this.#rights = exposed.rightsIn(name);
     this.follower = exposed.isFollowed ? access.follow(name, () => this.#onState()) : null;
@@ -85,7 +91,11 @@ export class OpenObject {
     // Visitors may come and go for ever without a change.
     if (views.size > 2 * this.viewers.size) views.forget();
     views.copier.expire(this.#host.clock.now(), isFirst);
-    return contained(what, this.#host.report, () => views[isFirst ? "anew" : "of"](state!, identity));
+    try {
+      return contained(what, this.#host.report, () => views[isFirst ? "anew" : "of"](state!, identity));
+    } finally {
+      if (views.hasReadClock) this.#ticker.next();
+    }
   }
 
   present(): Tree {
@@ -103,6 +113,7 @@ export class OpenObject {
     this.follower?.close();
     this.room.close();
     this.#timer?.cancel();
+    this.#ticker.stop();
   }
 
   #onState(): void {

@@ -77,6 +77,8 @@ export class ViewSubscription implements Viewer {
   #openedAt: Millis;
   /** Whether the object's owner computes all that it needs, so that the gateway has no copy of the state. */
   readonly #isAtOwner: boolean;
+  /** The method of its view, if the owner computes that. */
+  readonly #method: string | undefined;
   /** Null for a named view without presence. */
   #object: OpenObject | null = null;
   #source: OpenObject | OpenView | null = null;
@@ -105,8 +107,9 @@ export class ViewSubscription implements Viewer {
     this.request = request;
     this.key = objectKey(request);
     this.viewKey = viewKey(request);
+    this.#method = request.view ?? exposed.ownersView;
     this.#isAtOwner =
-      request.view !== undefined || (exposed.allowMethod !== undefined && !exposed.isFollowed);
+      this.#method !== undefined || (exposed.allowMethod !== undefined && !exposed.isFollowed);
     this.#session = session;
     this.#owner = owner;
     this.#exposed = exposed;
@@ -185,7 +188,7 @@ export class ViewSubscription implements Viewer {
   }
 
   /** `method`: as for `#watch`. */
-  #enter(method = this.request.view ?? ""): void {
+  #enter(method = this.#method ?? ""): void {
     if (this.#source !== null) return;
     if (this.#exposed.hasPresence(this.request.view))
       this.#source = this.#object = this.#session.core.enter(this.#exposed, this.request, this);
@@ -196,14 +199,15 @@ export class ViewSubscription implements Viewer {
   #watch(method: string): void {
     const { core, identity } = this.#session;
     const { access, views, allowMethod: allow } = this.#exposed;
-    const { name, rows = 0, previousRows = 0 } = this.request;
+    const { name, view, rows = 0, previousRows = 0 } = this.request;
     const request = {
       name,
       method,
       visitor: identity.encoded,
-      args: method === "" ? encodeValue(undefined) : this.#args!,
+      args: method === view ? this.#args! : encodeValue(undefined),
       allow,
-      rows: views.get(method)?.isList ? Math.max(1, rows - previousRows) : undefined,
+      isSingle: view === undefined || undefined,
+      rows: method === view && views.get(method)?.isList ? Math.max(1, rows - previousRows) : undefined,
       previousRows: Math.max(1, previousRows),
       maxBytes: core.settings.limits.viewBytes,
     };
@@ -242,7 +246,7 @@ export class ViewSubscription implements Viewer {
       }
       if (isOver()) return;
       // Only now, since the view may need what the join has stored.
-      if (this.request.view !== undefined) this.#watch(this.request.view);
+      if (this.#method !== undefined) this.#watch(this.#method);
       this.#status = "open";
       this.onChange();
     } catch (error) {
@@ -305,7 +309,7 @@ export class ViewSubscription implements Viewer {
     const session = this.#session;
     if (!this.isOpen || from === session.key || session.link.isCongested || !this.#checkClass()) return;
     // The owner may yet refuse a named view.
-    if (this.request.view !== undefined && this.#view === undefined) return;
+    if (this.#method !== undefined && this.#view === undefined) return;
     if (this.#permit.isFull || this.#isPermitLate()) return;
     const event = `{"type":"event","id":${this.request.id},"from":${JSON.stringify(from)},"data":${data}}`;
     this.#permit.pass(() => session.link.send(event), event.length);
@@ -578,7 +582,7 @@ export class ViewSubscription implements Viewer {
     session.closeOutdated(this.request.id, false);
     this.close(true);
     session.core.reportRequest(`${what} ${describeObject(this.request)}`, this.request.keyspace, thrown);
-    const isOwnersRefusal = this.#args !== undefined;
+    const isOwnersRefusal = this.#args !== undefined || this.#method !== this.request.view;
     const stays =
       (await session.core.failsEverywhere(this.#exposed, this.request.name, thrown)) ||
       (isOwnersRefusal &&

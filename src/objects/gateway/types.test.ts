@@ -1,5 +1,5 @@
 /** What cannot work does not compile, and is refused or reported in plain JavaScript. */
-import { expect, expectTypeOf, onTestFinished, test, vi } from "vitest";
+import { expect, expectTypeOf, test } from "vitest";
 import { replicated, served, table } from "../../entries/client.ts";
 import { type Exposure, gateway, type LoginRequest, type Visitor } from "../../entries/gateway.ts";
 import { simulate } from "../../entries/testing.ts";
@@ -322,42 +322,6 @@ test("a view that reads a field which the visitor lacks is reported once", () =>
     expect(errors).toMatchObject([{ message: expect.stringContaining("visitor.role") as string }]);
   });
 });
-
-class Counter {
-  count = 0;
-  hits = 0;
-
-  toJSON() {
-    return { hits: this.hits };
-  }
-  hit(): void {
-    this.hits++;
-    this.count++;
-  }
-}
-
-test("a gateway warns once if a toJSON reads a transient field, and fails if that has changed", () =>
-  simulate(
-    { ...options, keyspaces: { counters: served(Counter, { shards: 1, transient: ["hits"] }) } },
-    async (sim) => {
-      const warn = vi.spyOn(console, "warn").mockReturnValue();
-      onTestFinished(() => warn.mockRestore());
-      const process = sim.spawn("gateway", async (db) => {
-        await db.counters.serve();
-        await db.counters.get("c").call.hit();
-        return gateway(db, {
-          authenticate: () => ({ id: "ada" }),
-          objects: { counters: { allow, view: (counter) => counter } },
-          onError: () => undefined,
-        });
-      });
-      await process.ready();
-      const { page } = sim.visit("ada", [process], { token: "ada" });
-      await page.counters.get("d").read();
-      await expect(page.counters.get("c").read()).rejects.toMatchObject({ code: "internal" });
-      expect(warn.mock.calls).toEqual([[expect.stringContaining("this.hits in objects.counters.view")]]);
-    },
-  ));
 
 test("a toJSON that returns a copy of its instance runs once", () => {
   class Card {

@@ -1,9 +1,9 @@
-import { beforeEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { Definition } from "../classes/definition.ts";
 import { ObjectState } from "../classes/object-state.ts";
 import { plainCopy } from "../classes/plain-copy.ts";
 import { timelessContext } from "./calls/call-context.ts";
-import { followUsage, runView } from "./view-run.ts";
+import { runView } from "./view-run.ts";
 
 class Game {
   board: Record<string, { piece: string }> = { e2: { piece: "pawn" }, e1: { piece: "king" } };
@@ -34,15 +34,8 @@ class Game {
 
 const transient = ["seen", "moves", "cache", "format", "count"];
 
-let doubts: string[];
-beforeEach(() => void (doubts = []));
-
-function viewOf<T extends object>(state: ObjectState<T>, view: (object: T) => unknown): unknown {
-  const compute = (): unknown => view(state.view as T);
-  const onTransient = (field: string, isMissing: boolean): void =>
-    void doubts.push(isMissing ? `no ${field}` : field);
-  return runView(state.view, { context: timelessContext("game"), compute, onTransient }, plainCopy);
-}
+const viewOf = <T extends object>(state: ObjectState<T>, view: (object: T) => unknown): unknown =>
+  runView(state.view, timelessContext("game"), () => view(state.view as T), plainCopy);
 
 const game = (replicated = false): ObjectState<Game> =>
   ObjectState.create(new Definition(Game, { transient }, { replicated }), "game");
@@ -53,32 +46,26 @@ test.each<[string, (game: Game) => unknown]>([
   ["moves", (self) => (self.moves = 1)],
   ["cache", (self) => self._cache().size],
   ["format", (self) => self.view()],
-])("a view's use of the transient field %s is observed", (field, view) => {
-  viewOf(game(), view);
-  expect(doubts).toEqual([field]);
+])("a view's use of the transient field %s is refused", (field, view) => {
+  expect(() => viewOf(game(), view)).toThrow(`cannot use this.${field}`);
 });
 
 test("a view of a replicated class may use transient fields, since the gateway runs the methods", () => {
-  expect([viewOf(game(true), ({ seenCount }) => seenCount), doubts]).toEqual([0, []]);
+  expect(viewOf(game(true), ({ seenCount }) => seenCount)).toBe(0);
 });
 
-test("a view may fill a transient memo cache", () => {
-  const state = game();
-  viewOf(state, ({ cache }) => cache.set("e2", 1).size);
-  expect(viewOf(state, ({ cache }) => cache.get("e2"))).toBe(1);
+test("a view cannot catch the refusal", () => {
+  const view = (self: Game): unknown => {
+    try {
+      return self.moves;
+    } catch {
+      return 0;
+    }
+  };
+  expect(() => viewOf(game(), view)).toThrow("cannot use this.moves");
 });
 
-test("while the owner names no keys, only a lookup counts as unaffected", () => {
-  const state = game().view as Game;
-  followUsage(state, "game", { seen: true, moves: true });
-  const reads: boolean[] = [];
-  const onStale = (_field: string, isRead: boolean): void => void reads.push(isRead);
-  for (const compute of [() => state.seen.has("e2"), () => state.seen.size, () => state.moves])
-    runView(state, { context: timelessContext("game"), compute, onTransient() {}, onStale }, plainCopy);
-  expect(reads).toEqual([false, true, true]);
-});
-
-test("a view that reads a missing constructor dependency is reported", () => {
+test("a view that reads a missing constructor dependency is refused", () => {
   class Shop {
     prices: { tea: number } | undefined;
     constructor(prices?: { tea: number }) {
@@ -86,7 +73,7 @@ test("a view that reads a missing constructor dependency is reported", () => {
     }
   }
   const state = ObjectState.create(new Definition(Shop, {}, { replicated: false }), "shop");
-  expect([viewOf(state, ({ prices }) => prices?.tea ?? 0), doubts]).toEqual([0, ["no prices"]]);
+  expect(() => viewOf(state, ({ prices }) => prices?.tea ?? 0)).toThrow("cannot use this.prices");
 });
 
 test("a view may change the state only if it reverts the change itself", () => {

@@ -1,76 +1,50 @@
 /**
- * Runs a view on a gateway's copy of a state. That copy has only the stored fields, so the view does not see what
- * methods keep in transient ones. It may change the state if it takes that back, as a chess library does to try a
- * move.
+ * Runs a view on a gateway's copy of a state. A copy of a served object has only the stored fields, so a use of any
+ * other is refused. The view may change the state if it takes that back, as a chess library does to try a move.
  */
-import type { FieldUsage } from "../../core/algorithms/field-watch.ts";
+import { KvorumError } from "../../core/errors.ts";
 import { BuiltInsWatch } from "./calls/built-ins.ts";
-import { type CallContext, timelessContext } from "./calls/call-context.ts";
+import type { CallContext } from "./calls/call-context.ts";
 import { readOnlyError } from "./calls/outside-writes.ts";
 import { type Scope, within } from "./calls/scope.ts";
-import { attach, construct, fieldsOfArguments, type Recipe } from "./construct.ts";
+import { fieldsOfArguments, type Recipe } from "./construct.ts";
 import type { Graph } from "./graph.ts";
 import { isObject } from "./originals/relinking.ts";
 import { partOf } from "./parts/part.ts";
-import { withdrawRevision } from "./parts/revisions.ts";
-import { readsChange } from "./stale-reads.ts";
+import { isTable } from "./values/table-field.ts";
 
-/** What is needed of a definition. */
-interface Viewed extends Recipe {
-  readonly canConstruct: boolean;
-}
-
-export interface View {
-  readonly context: CallContext;
-  compute(): unknown;
-  /** The view has used a field that is not stored. `isMissing`: this copy lacks even its initial value. */
-  onTransient(field: string, isMissing: boolean): void;
-  /**
-   * A method has changed that field at the owner, and the view has not filled it. `isRead`: the view has read what
-   * has changed. May throw, to fail the view.
-   */
-  onStale?(field: string, isRead: boolean): void;
-}
+/** Whether the owner of an object may have more than a gateway's copy. A gateway runs the methods of a replicated class. */
+export const hasUnstoredFields = (recipe: Recipe & { readonly canConstruct: boolean }): boolean =>
+  !recipe.isReplicated && (!recipe.canConstruct || lackedFields(recipe).size > 0);
 
 /** Returns what `copy` makes of the view's result, in the view's context. */
 export function runView<R>(
   state: object,
-  view: View,
+  context: CallContext,
+  compute: () => unknown,
   copy: (result: unknown) => R,
-  areEqual: (one: R, other: R) => boolean = Object.is,
 ): R {
   const graph = partOf(state)!.tracker as Graph;
-  const scope: Scope = { context: view.context, ended: false, state: graph, isReadOnly: true };
-  const unstored = unstoredFields(graph.layout as Viewed);
-  const used = new Set<string>();
+  const scope: Scope = { context, ended: false, state: graph, isReadOnly: true };
+  const recipe = graph.layout as Recipe;
+  const lacked = lackedFields(recipe);
   graph.view = {
     scope,
     onField(name) {
-      if (!unstored.has(name) || graph.root.has(name)) return;
-      used.add(String(name));
-      view.onTransient(String(name), unstored.get(name)!);
+      if (recipe.isReplicated || !(lacked.has(name) || graph.transient?.has(name) === true)) return;
+      // A table refuses its use by itself.
+      if (!graph.root.has(name) && !isTable(graph.transient?.get(name)))
+        throw (scope.failure ??= unstored(name));
     },
   };
-  const run = (): R => {
-    const result = new BuiltInsWatch().around(() => view.compute());
-    if (graph.scope === scope) takeBack(graph);
-    // The view may have caught it.
-    if (scope.failure !== undefined) throw scope.failure;
-    // Copying runs getters and `toJSON`, which may read transient fields too.
-    return copy(result);
-  };
-  const isAnotherStale = (name: string): boolean =>
-    [...used].some((other) => other !== name && isStale(graph, other));
   return within(scope, () => {
     try {
-      const copied = run();
-      for (const name of used)
-        if (isStale(graph, name))
-          view.onStale?.(
-            name,
-            // A run with the owner's answers for only one of several fields proves nothing.
-            readsChange(graph, name, () => !areEqual(copied, run()) && !isAnotherStale(name)),
-          );
+      const result = new BuiltInsWatch().around(compute);
+      if (graph.scope === scope) takeBack(graph);
+      // Copying runs getters and `toJSON`, which may read fields too.
+      const copied = copy(result);
+      // The view may have caught it.
+      if (scope.failure !== undefined) throw scope.failure;
       return copied;
     } finally {
       graph.view = null;
@@ -79,19 +53,12 @@ export function runView<R>(
   });
 }
 
-/** A field that the view itself changes is a memo cache, and needs nothing of the owner's. */
-const isStale = ({ links }: Graph, name: string): boolean =>
-  links?.usageAtOwner[name] === true && !links.uses.hasChanged(name);
-
-/** For each update of a gateway's copy. A memo cache begins afresh if a method may have invalidated the owner's. */
-export function followUsage(state: object, object: string, usage: FieldUsage = {}): void {
-  const graph = partOf(state)!.tracker as Graph;
-  if (graph.links === null) return;
-  if (JSON.stringify(usage) !== JSON.stringify(graph.links.usageAtOwner)) withdrawRevision(graph.root);
-  if (Object.keys(usage).some((name) => graph.links!.uses.hasChanged(name)))
-    attach(graph, construct(graph.layout as Viewed, timelessContext(object)));
-  graph.links.usageAtOwner = usage;
-}
+const unstored = (field: unknown): KvorumError =>
+  new KvorumError(
+    "bad-request",
+    `A gateway cannot use this.${String(field)}, which is transient or a dependency, and so only at the object's owner. ` +
+      "Set the option view to the name of a method instead of a function. That method and allow then run at the owner.",
+  );
 
 function takeBack(graph: Graph): void {
   const after = contentsText(graph.root.proxy);
@@ -109,14 +76,10 @@ function contentsText(value: unknown): string {
   return `{${entries.map(contentsText).sort().join()}}`;
 }
 
-const known = new WeakMap<Viewed, ReadonlyMap<unknown, boolean>>();
+const known = new WeakMap<Recipe, ReadonlySet<unknown>>();
 
-/** Each with whether it is missing. A gateway runs the methods of a replicated class, and so has what they keep. */
-function unstoredFields(viewed: Viewed): ReadonlyMap<unknown, boolean> {
-  if (known.has(viewed)) return known.get(viewed)!;
-  const fields = new Map<unknown, boolean>();
-  for (const name of viewed.isReplicated ? [] : viewed.transient) fields.set(name, !viewed.canConstruct);
-  for (const name of fieldsOfArguments(viewed)) fields.set(name, true);
-  known.set(viewed, fields);
-  return fields;
+/** The transient fields, and those for dependencies, which a gateway is not given. */
+function lackedFields(recipe: Recipe): ReadonlySet<unknown> {
+  if (!known.has(recipe)) known.set(recipe, new Set([...recipe.transient, ...fieldsOfArguments(recipe)]));
+  return known.get(recipe)!;
 }

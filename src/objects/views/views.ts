@@ -5,6 +5,7 @@
 import { synchronous } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { CallContext } from "../state/calls/call-context.ts";
+import { isClock, watchingSources } from "../state/determinism/watch.ts";
 import { revisionOf } from "../state/parts/revisions.ts";
 import { runView } from "../state/view-run.ts";
 import { diff } from "./diff.ts";
@@ -18,8 +19,6 @@ interface ViewHost {
   readonly instances: Instances;
   /** A view has read a field that its visitor does not have. */
   onMissingField(name: string): void;
-  onTransientField(name: string, isMissing: boolean): void;
-  onStaleField(name: string, isRead: boolean): void;
 }
 
 /** The views that have read the same fields, by the values of those. */
@@ -33,6 +32,8 @@ export class Views {
   readonly #view: ViewFunction;
   readonly #host: ViewHost | undefined;
   readonly copier: Copier;
+  /** Whether a run has read a clock since `onTick`, also one that has thrown. */
+  hasReadClock = false;
   /** The revision of the state that the groups show. */
   #revision: number | undefined;
   #groups: Group[] = [];
@@ -51,6 +52,13 @@ export class Views {
 
   forget(): void {
     this.#groups = [];
+  }
+
+  onTick(now: number): void {
+    if (!this.hasReadClock) return;
+    this.hasReadClock = false;
+    this.forget();
+    this.copier.expire(now, true);
   }
 
   /**
@@ -80,16 +88,15 @@ export class Views {
     // Copying counts too, since the result may hold the visitor.
     const { result, fields } = identity.observe(
       (visitor) =>
-        runView(
-          state,
-          {
-            context: new ViewContext(this.#name, visitor),
-            onTransient: (field, isMissing) => this.#host?.onTransientField(field, isMissing),
-            onStale: (field, isRead) => this.#host?.onStaleField(field, isRead),
-            compute: () => synchronous(this.#view(state, visitor), awaits),
-          },
-          (view) => this.copier.copy(view),
-          (one, other) => diff(one, other) === undefined,
+        watchingSources(
+          (what) => (this.hasReadClock ||= isClock(what)),
+          () =>
+            runView(
+              state,
+              new ViewContext(this.#name, visitor),
+              () => synchronous(this.#view(state, visitor), awaits),
+              (view) => this.copier.copy(view),
+            ),
         ),
       (field) => this.#host?.onMissingField(field),
     );
@@ -109,9 +116,8 @@ const awaits = (): Error =>
   new KvorumError("bad-request", "The view returned a promise, but a view cannot await.");
 
 export function refuseTime(): never {
-  const problem =
-    "A view has no time and no random numbers, since it is computed only when the state changes.";
-  throw new KvorumError("bad-request", `${problem} Let a method store them.`);
+  const problem = "A view has no time and no random numbers in its context, since it is no call.";
+  throw new KvorumError("bad-request", `${problem} Use Date.now(), or let a method store them.`);
 }
 
 class ViewContext implements CallContext {

@@ -1,148 +1,100 @@
-/** Views that read transient fields, which only the owner's methods change. */
-import { expect, onTestFinished, test, vi } from "vitest";
+/** Single views of a class with fields that only its owner has. */
+import { expect, test } from "vitest";
 import { served } from "../../../src/entries/client.ts";
 import { gateway } from "../../../src/entries/gateway.ts";
 import { simulate } from "../../../src/entries/testing.ts";
 
-const metrics = { edits: 0, prefix: ">" };
-let runs = 0;
+class Index {
+  words = new Set<string>();
+}
 
 class Doc {
-  metrics = metrics;
-  text = "a";
-  isLocked = false;
+  text = "";
+  index = new Index();
   banned = new Set<string>();
-  stats = { edits: [0], unit: "kg" };
-  length: number | null = null;
-  memo = new Map<string, string>();
-  units = { suffix: "!" };
-  ready = new Set<string>();
-  visitors = new Set<number>();
-  scores: Record<string, number> = {};
-  slots: string[] = [];
-  titles = new Map([[0, "none"]]);
-  lock: object | null = {};
-  rooms = new Map([["hall", { name: "Hall", guests: new Set<string>() }]]);
 
-  join(): void {
-    this.ready.add("ada").add("bob");
-    for (let id = 0; id < 1000; id++) this.visitors.add(id);
-    this.scores["ada"] = 7;
-    this.scores["mean"] = 0.1 + 0.2;
-    this.titles.clear();
-    this.slots.push("ada");
-    this.lock = null;
-    this.rooms.get("hall")!.guests.add("ada");
-  }
-  edit(): string {
-    const { stats, units } = this;
-    stats.edits[0]!++;
-    this.text += units.suffix;
-    this.length = null;
-    this.isLocked = true;
-    this.metrics.edits++;
-    return this.html();
+  edit(): void {
+    this.text += "tea";
+    this.index.words.add("tea");
   }
   ban(): void {
     this.banned.add("ada");
   }
-  html(): string {
-    if (!this.memo.has(this.text)) this.memo.set(this.text, `<p>${this.text}`);
-    return this.memo.get(this.text)!;
+  shown() {
+    return { text: this.text, words: this.index.words.size };
   }
-  allow({ id }: { id: string }): boolean {
-    return !this.banned.has(id);
+  toJSON(): number {
+    return this.index.words.size;
+  }
+  allow({ id }: { id: string }, _method?: string, view?: string): boolean {
+    return view !== undefined || !this.banned.has(id);
   }
 }
 
-const docs = served(Doc, {
-  shards: 1,
-  transient: Object.keys(new Doc()).filter((field) => field !== "text"),
-});
+class Counter {
+  readonly tally: { hits: number };
 
-test.each<[string, "edit" | "ban" | "join", (doc: Doc) => unknown, string]>([
-  ["a view of what a method has changed fails", "edit", (doc) => doc.stats.edits, "cannot use this.stats"],
-  [
-    "a view of a changed flag fails",
-    "edit",
-    (doc) => (doc.isLocked ? "" : doc.text),
-    "cannot use this.isLocked",
-  ],
-  ["a view that lists a changed map fails", "edit", (doc) => [...doc.memo.keys()], "cannot use this.memo"],
-  ["a view that returns it fails", "edit", ({ memo }) => ({ memo }), "cannot use this.memo"],
-  ["a view that clones it fails", "edit", (doc) => structuredClone(doc.memo), "cannot use this.memo"],
-  ["a view of its size fails", "edit", (doc) => [doc.memo.size], "cannot use this.memo"],
-  [
-    "a cache that bounds its size works",
-    "edit",
-    (doc) => [doc.text, doc.memo.size > 99 && doc.memo.clear()],
-    "shows a!",
-  ],
-  ["a test for a changed key fails", "join", (doc) => doc.ready.has("ada"), "cannot use this.ready"],
-  [
-    "a cache of texts that only methods fill works",
-    "edit",
-    ({ memo, text }) => (memo.has(text) ? memo.get(text)!.trim() : `<p>${text}`),
-    "shows <p>a!",
-  ],
-  ["so does one of numbers", "join", (doc) => doc.scores["ada"] ?? doc.text.length + 6, "shows 7"],
-  ["a lookup in a large set is reported", "join", (doc) => doc.visitors.has(999), "changes to this.visitors"],
-  ["a lookup in a record fails", "join", (doc) => doc.scores["ada"] ?? 0, "cannot use this.scores"],
-  ["a lookup with in fails", "join", (doc) => "ada" in doc.scores, "cannot use this.scores"],
-  ["hasOwn fails", "join", (doc) => Object.hasOwn(doc.scores, "ada"), "cannot use this.scores"],
-  ["a lookup in an array is reported", "join", (doc) => doc.slots[0] ?? "", "changes to this.slots"],
-  ["a nested lookup fails", "join", (doc) => doc.rooms.get("hall")!.guests.has("ada"), "use this.rooms"],
-  ["a test for a removed object fails", "join", (doc) => doc.lock === null, "cannot use this.lock"],
-  ["a wrong comparison of a size fails", "join", (doc) => doc.visitors.size === 1000, "use this.visitors"],
-  ["a cache beside a counter works", "join", (doc) => [doc.scores["ada"] ?? 7, runs++], "shows 7,"],
-  ["a total that is rounded otherwise works", "join", (doc) => doc.scores["mean"] ?? 0.3, "shows 0.3"],
-  ["a cache in two fields works", "join", (doc) => (doc.ready.has("ada") ? doc.scores["ada"] : 7), "shows 7"],
-  ["a cache that has lost its first entry works", "join", (doc) => doc.titles.get(0) ?? "none", "shows none"],
-  ["a right one works", "join", (doc) => doc.ready.size > 2, "shows false"],
-  ["a lookup of an unchanged key works", "join", (doc) => doc.ready.has("eve"), "shows false"],
-  ["a nested constant works", "join", (doc) => doc.rooms.get("hall")!.name, "shows Hall"],
-  [
-    "a cache that the view fills and empties works",
-    "edit",
-    (doc) => [doc.html(), doc.memo.clear()],
-    "shows <p>a!",
-  ],
-  [
-    "a cache that evicts in a loop works",
-    "join",
-    ({ visitors, text }) => {
-      while (visitors.size > 99) visitors.delete(visitors.values().next().value!);
-      return text;
-    },
-    "shows a",
-  ],
-  ["a cache that the view leaves unfilled works", "edit", (doc) => doc.memo.get("") ?? doc.text, "shows a!"],
-  ["a constant beside a counter works", "edit", (doc) => doc.text + doc.stats.unit, "shows a!kg"],
-  ["allow fails, although no stored field has changed", "ban", (doc) => doc.text, "cannot use this.banned"],
-  ["a cache that a method clears is current", "edit", (doc) => (doc.length ??= doc.text.length), "shows 2"],
-  ["a cache that both fill works", "edit", (doc) => doc.html(), "shows <p>a!"],
-  ["an object of a module works", "edit", (doc) => doc.metrics.prefix + doc.text, "shows >a!"],
-  ["a constant that both read works", "edit", (doc) => doc.text + doc.units.suffix, "shows a!!"],
-])("%s", (_title, method, view, expected) =>
-  simulate({ keyspaces: { docs }, nodes: 1, seed: 1, faults: [] }, async (sim) => {
-    const warn = vi.spyOn(console, "warn").mockReturnValue();
-    onTestFinished(() => warn.mockRestore());
-    const errors: string[] = [];
+  constructor(tally: { hits: number }) {
+    this.tally = tally;
+  }
+  hit(): void {
+    this.tally.hits++;
+  }
+  shown(): number {
+    return this.tally.hits;
+  }
+}
+
+const docs = served(Doc, { shards: 1, transient: ["index", "banned"] });
+const calm = { nodes: 1, seed: 1, faults: [] } as const;
+const authenticate = () => ({ id: "ada" });
+
+test("a method runs at the owner, where allow is asked for the object and not for a named view", () =>
+  simulate({ keyspaces: { docs }, ...calm }, async (sim) => {
     await sim.db.docs.serve();
     const app = sim.spawn("gateway", (db) =>
       gateway(db, {
-        authenticate: () => ({ id: "ada" }),
-        objects: { docs: { allow: "allow", view } },
-        onError: ({ message }) => void errors.push(message),
+        authenticate,
+        objects: { docs: { allow: "allow", expose: ["edit"], view: "shown", presence: true } },
       }),
     );
     const doc = sim.visit("ada", app).page.docs.get("a");
     doc.subscribe(() => undefined);
-    await sim.until("the first view", () => doc.status === "live");
-    await sim.db.docs.get("a").call[method]();
-    await sim.sleep(5000);
-    expect(doc.status === "live" ? `shows ${String(doc.view)} ${errors.join()}` : errors[0]).toContain(
-      expected,
+    await doc.read();
+    await doc.call.edit();
+    expect([doc.view, doc.present.length]).toEqual([{ text: "tea", words: 1 }, 1]);
+    await sim.db.docs.get("a").call.ban();
+    await sim.sleep(200);
+    expect([doc.status, doc.error?.code]).toEqual(["closed", "forbidden"]);
+  }));
+
+test("a method sees the owner's dependencies", () =>
+  simulate({ keyspaces: { counters: served(Counter, { shards: 1 }) }, ...calm }, async (sim) => {
+    await sim.db.counters.serve({ dependencies: [{ hits: 0 }] });
+    const app = sim.spawn("gateway", (db) =>
+      gateway(db, { authenticate, objects: { counters: { allow: () => true, view: "shown" } } }),
     );
+    await sim.db.counters.get("a").call.hit();
+    expect(await sim.visit("ada", app).page.counters.get("a").read()).toBe(1);
+  }));
+
+test.each<[string, "allow" | (() => boolean), (doc: Doc) => unknown, string]>([
+  ["a function that reads a transient field fails", () => true, (doc) => doc.shown(), "use this.index"],
+  ["so does a toJSON in its result", () => true, (doc) => doc, "use this.index"],
+  ["so does allow beside a function", "allow", (doc) => doc.text, "use this.banned"],
+  ["a function of stored fields works", () => true, (doc) => doc.text, "shows tea"],
+])("%s", (_title, allow, view, expected) =>
+  simulate({ keyspaces: { docs }, ...calm }, async (sim) => {
+    const errors: string[] = [];
+    await sim.db.docs.serve();
+    const onError = ({ message }: Error): void => void errors.push(message);
+    const app = sim.spawn("gateway", (db) =>
+      gateway(db, { authenticate, objects: { docs: { allow, view } }, onError }),
+    );
+    const doc = sim.visit("ada", app).page.docs.get("a");
+    doc.subscribe(() => undefined);
+    await sim.db.docs.get("a").call.edit();
+    await sim.sleep(2000);
+    expect(doc.status === "live" ? `shows ${String(doc.view)}` : errors[0]).toContain(expected);
   }),
 );

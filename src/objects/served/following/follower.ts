@@ -9,7 +9,6 @@ import type { ObjectFollower } from "../../classes/access.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { signatureOfVersion } from "../../classes/releases/signature.ts";
-import { followUsage } from "../../state/view-run.ts";
 import { EMPTY_WEIGHT } from "../capacity/heap-estimate.ts";
 import { ObjectMemory, type Resident } from "../capacity/memory.ts";
 import { whenHeld } from "../capacity/pool.ts";
@@ -197,10 +196,9 @@ export class ServedFollower implements ObjectFollower {
     return copy;
   }
 
-  #advance({ calls, usage, position }: Update, hasChanged: boolean): void {
+  #advance({ calls, position }: Update, hasChanged: boolean): void {
     if (!hasChanged && this.isCurrent && position === this.position) return;
     for (const [origin, sequence] of calls) this.#lastCalls.set(origin, sequence);
-    followUsage(this.state!, this.#followed.name, usage);
     this.position = position;
     this.isCurrent = true;
     this.#onChange();

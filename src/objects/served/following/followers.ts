@@ -170,7 +170,7 @@ export class Followers {
   #notesSince(cursor: Cursor, position: number): Pick<Update, "calls" | "usage"> {
     const calls = this.#loaded.replies.lastCalls(cursor.position, position, MAX_CALLERS);
     const uses = this.#loaded.state.graph.links?.uses;
-    return { calls, usage: uses?.usage(this.#loaded.calls === position) };
+    return { calls, usage: uses?.usage() };
   }
 
   #nextHeartbeat(delay: Millis = HEARTBEAT_MS): TimerHandle {

@@ -30,6 +30,7 @@ export interface Update {
   readonly patches: readonly string[];
   /** The ids of the calls since the cursor. */
   readonly calls: readonly (readonly [origin: string, sequence: number])[];
+  /** Only a gateway of 1.4.0 reads it, whose views may use transient fields. */
   readonly usage?: FieldUsage | undefined;
   readonly position: number;
   /** For a standing request: the cursor that it continues, from `placeOf`. An earlier update may have been lost. */
@@ -73,6 +74,6 @@ export function updateOf({ body, position = 0 }: Answer): Update {
   const hasMore = patches.at(-1)?.startsWith(MORE) === true;
   const from = take(hasMore ? MORE : LAST);
   const calls = JSON.parse(take(CALLS) ?? "[]") as Update["calls"];
-  const usage = JSON.parse(take(USAGE) ?? "{}") as FieldUsage;
-  return { snapshot, patches, calls, usage, position, from, hasMore };
+  take(USAGE);
+  return { snapshot, patches, calls, position, from, hasMore };
 }

@@ -26,6 +26,8 @@ export interface Opening {
   readonly args: string;
   /** Only for a list. */
   readonly extent?: Extent | undefined;
+  /** As in `WatchRequest`. */
+  readonly isSingle?: true | undefined;
 }
 
 /** A gateway's request for the next update of the views that it has of one method of one object. */

@@ -204,8 +204,8 @@ export class ViewFeed {
   #openingOf(id: number): Opening | [] {
     const watch = this.#watches.get(id);
     if (watch === undefined) return [];
-    const { visitor, args } = watch.request;
-    return { id, visitor, args, extent: watch.extent };
+    const { visitor, args, isSingle } = watch.request;
+    return { id, visitor, args, extent: watch.extent, isSingle };
   }
 
   #onAnswer(serial: number, answer: Answer | KvorumError): void {

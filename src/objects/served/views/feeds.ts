@@ -15,6 +15,7 @@ import { mayReshape } from "../../state/steps.ts";
 import { diff } from "../../views/diff.ts";
 import { type Visitor, VisitorIdentity } from "../../views/identity.ts";
 import { Instances } from "../../views/instances.ts";
+import { Ticker } from "../../views/ticker.ts";
 import { sizeOf } from "../../views/tree.ts";
 import { HEARTBEAT_MS, MAX_CALLERS } from "../network/follow-wire.ts";
 import { returned, threw } from "../network/answers.ts";
@@ -109,6 +110,7 @@ export class Feeds {
   readonly #queries = new Map<string, Query>();
   /** They leave their queries before the next round. */
   readonly #closed: Watch[] = [];
+  readonly #ticker: Ticker;
   #graph: Graph;
   /** The position of the last round. */
   #position = -1;
@@ -126,6 +128,7 @@ export class Feeds {
     this.#graph = loaded.state.graph;
     this.#unpin = object.host.pin(object.name);
     this.#timer = this.#nextHeartbeat();
+    this.#ticker = new Ticker(object.host.caller.driver.clock, () => object.guard(() => this.#compute()));
   }
 
   /** Takes the request. One that begins a feed has to wait until the loaded state is confirmed. */
@@ -156,6 +159,7 @@ export class Feeds {
   close(): void {
     this.#activation.feeds = this.#graph.changed = null;
     this.#timer.cancel();
+    this.#ticker.stop();
     this.#unpin();
     for (const id of this.#feeds.keys()) this.#drop(id);
   }
@@ -179,7 +183,7 @@ export class Feeds {
   #open(
     feed: Feed,
     { method, allow }: Request,
-    { id, visitor, args, extent }: Opening,
+    { id, visitor, args, extent, isSingle }: Opening,
     maxBytes: number,
   ): void {
     const known = feed.watches.get(id);
@@ -197,7 +201,12 @@ export class Feeds {
       allowed:
         allow === undefined
           ? null
-          : this.#join({ method: allow, args: encodeValue(method || undefined), kind: "allow", maxBytes }),
+          : this.#join({
+              method: allow,
+              args: encodeValue((!isSingle && method) || undefined),
+              kind: "allow",
+              maxBytes,
+            }),
       view:
         method === ""
           ? null
@@ -256,7 +265,7 @@ export class Feeds {
     const behind = watches.filter(isBehind);
     // Only if needed: while a snapshot is open, a call copies each part before it changes it.
     if (behind.length > 0) {
-      const snapshot = new Snapshot(this.#object, this.#loaded);
+      const snapshot = new Snapshot(this.#object, this.#loaded, this.#ticker);
       await Promise.all(behind.map((watch) => update(watch, snapshot)));
       for (const query of this.#queries.values()) query.invalidateRenewed();
       await Promise.all(

@@ -6,6 +6,7 @@ import type { Definition } from "../../classes/definition.ts";
 import type { MadeCall } from "../../classes/maker.ts";
 import { BuiltInsWatch } from "../../state/calls/built-ins.ts";
 import { type Scope, withinAsync } from "../../state/calls/scope.ts";
+import { isClock, unwatched, watchingSources } from "../../state/determinism/watch.ts";
 import { type ErrorRecord, recordOf, refusal } from "../../state/errors.ts";
 import { withFrames } from "../../state/calls/frames.ts";
 import type { Graph } from "../../state/graph.ts";
@@ -14,6 +15,7 @@ import { Slots } from "../../state/parts/slots.ts";
 import { PinnedProxies } from "../../state/proxies/pinned-proxies.ts";
 import { isTable } from "../../state/values/table-field.ts";
 import type { Visitor } from "../../views/identity.ts";
+import type { Second, Ticker } from "../../views/ticker.ts";
 import type { Tree } from "../../views/tree.ts";
 import { refuseTime } from "../../views/views.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
@@ -43,11 +45,12 @@ export class Computation {
   rows: TableReads | undefined;
   /** It may depend on what no commit shows: it has read a transient field, or failed unexpectedly. */
   isVolatile = false;
+  /** Set if it has read a clock. */
+  second: Second | undefined;
 
   isTouchedBy(changes: Changes): boolean {
-    return (
-      this.isVolatile || changes === null || this.slots.overlaps(changes) || this.rows?.isStale() === true
-    );
+    if (this.isVolatile || this.second?.hasPassed === true) return true;
+    return changes === null || this.slots.overlaps(changes) || this.rows?.isStale() === true;
   }
 }
 
@@ -99,11 +102,13 @@ export class Snapshot {
   readonly #object: OwnedObject;
   readonly #graph: Graph;
   readonly #pin: Pin;
+  readonly #ticker: Ticker;
   readonly #computations = new Set<Computation>();
   readonly #revision: Revision | undefined;
 
   /** A snapshot of the calls that have ended. Must be closed. */
-  constructor(object: OwnedObject, loaded: LoadedState) {
+  constructor(object: OwnedObject, loaded: LoadedState, ticker: Ticker) {
+    this.#ticker = ticker;
     this.#object = object;
     this.#graph = loaded.state.graph;
     this.#pin = this.#graph.pin();
@@ -128,7 +133,17 @@ export class Snapshot {
     run.caller = visitor;
     // A getter, since the visitors who share a result may differ in their ids.
     Object.defineProperty(run, "onBehalfOf", { get: () => visitor.id });
-    const scope: Scope = { context: run, ended: false, state: this.#graph, isReadOnly: true, pin: this.#pin };
+    let hasReadClock = false;
+    // A computed method has a watch of its own, and passes on what that notices.
+    const onUntracked = (what: string): void => void (hasReadClock ||= isClock(what));
+    const scope: Scope = {
+      context: run,
+      ended: false,
+      state: this.#graph,
+      isReadOnly: true,
+      pin: this.#pin,
+      onUntracked,
+    };
     // No closure: a cache may keep the proxies, and must not keep this revision, which leads to all later ones.
     const transients = new Set<unknown>();
     const proxies = new PinnedProxies(this.#pin, transients.add.bind(transients), computation.slots);
@@ -144,16 +159,19 @@ export class Snapshot {
     try {
       if (!definition.has(method))
         throw new KvorumError("incompatible", `No server that is up has the method ${method}().`);
-      const tree = await withinAsync(scope, async () => {
+      const body = async (): Promise<Tree> => {
         const instance = proxies.proxyOf(this.#graph.root.proxy) as object;
         const begun = new BuiltInsWatch().around(() =>
           this.#graph.watching(scope, () => view(instance, definition)),
         );
-        const copied = copy(await (isThenable(begun) ? this.#inTime(method, run, begun) : begun));
+        const copied = copy(
+          await (isThenable(begun) ? unwatched(() => this.#inTime(method, run, begun)) : begun),
+        );
         proxies.checkUnchanged();
         scope.failure ??= this.#graph.auditReader(scope);
         return copied;
-      });
+      };
+      const tree = await withinAsync(scope, () => watchingSources(onUntracked, body));
       // The view may have caught it.
       if (scope.failure !== undefined) throw scope.failure;
       computation.outcome = { tree };
@@ -166,6 +184,7 @@ export class Snapshot {
     // Also if the view has caught the error.
     if (waiting !== undefined) [computation.outcome, computation.isVolatile] = [waiting, false];
     scope.ended = run.hasEnded = true;
+    if (hasReadClock) computation.second = this.#ticker.next();
     computation.rows = tables?.unpin();
     if (tables?.isSuperseded === true) computation.isVolatile = this.isIncomplete = true;
     return computation;

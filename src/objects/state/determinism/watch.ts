@@ -8,6 +8,8 @@ import { isThenable } from "../../../client/user-code.ts";
 
 interface Watch {
   readonly onUse: (what: string) => void;
+  /** As it was at the start. An `allow` method runs with one that refuses to tell the time. */
+  readonly Date: DateConstructor;
   readonly startMs: number;
   isOpen: boolean;
 }
@@ -20,6 +22,7 @@ const TEMPORAL_CLOCKS = ["instant", "plainDateISO", "plainDateTimeISO", "plainTi
 
 /** The use of a date from within the run. That is how `new Date()` shows, but a stored date may be as recent. */
 export const PRESENT_DATE = "a clock, by new Date()";
+export const isClock = (what: string): boolean => what === CLOCK || what === PRESENT_DATE;
 const { getTime } = Date.prototype;
 /** `toJSON`, comparisons and formatters call `valueOf`. */
 const DATE_METHODS = Object.getOwnPropertyNames(Date.prototype).filter(
@@ -43,7 +46,7 @@ function tell(what: string): void {
   if (watch !== undefined) unwatched(() => watch.onUse(what));
 }
 
-const presentMs = (): number => getTime.call(new Date());
+const presentMs = (date: DateConstructor): number => unwatched(() => getTime.call(new date()));
 
 const always = (what: string): ProxyHandler<Callable> => ({
   apply: (real, self, args) => (tell(what), Reflect.apply(real, self, args)),
@@ -55,7 +58,7 @@ const READS_DATE: ProxyHandler<Callable> = {
     const watch = currentWatch();
     if (watch !== undefined) {
       const time = getTime.call(self);
-      if (time >= watch.startMs && time <= unwatched(presentMs)) tell(PRESENT_DATE);
+      if (time >= watch.startMs && time <= presentMs(watch.Date)) tell(PRESENT_DATE);
     }
     return Reflect.apply(real, self, args);
   },
@@ -75,9 +78,6 @@ const GIVES_FORMAT: ProxyHandler<Callable> = {
 
 /** A trap is its own trap. */
 const traps = new WeakMap<object, Callable>();
-/** Each leaves in place what other code has put there since. */
-const restorers: (() => unknown)[] = [];
-
 function trapOf(real: Callable, handler: ProxyHandler<Callable>): Callable {
   if (!traps.has(real)) {
     const trap = new Proxy(real, handler);
@@ -86,64 +86,113 @@ function trapOf(real: Callable, handler: ProxyHandler<Callable>): Callable {
   return traps.get(real)!;
 }
 
-function replace(object: unknown, names: readonly string[], handler: ProxyHandler<Callable>): void {
-  for (const name of names) {
+/** Where a source is, and what was there when it was last replaced. */
+interface Slot {
+  readonly holder: Holder;
+  readonly name: string;
+  readonly handler: ProxyHandler<Callable>;
+  real: unknown;
+  trap: Callable | undefined;
+}
+
+function slotsIn(object: unknown, names: readonly string[], handler: ProxyHandler<Callable>): Slot[] {
+  return names.flatMap((name) => {
     // An assignment to an object that inherits the function would leave a property behind.
     let holder = (object ?? null) as Holder | null;
     while (holder !== null && !Object.hasOwn(holder, name)) holder = Object.getPrototypeOf(holder) as Holder;
-    const real = holder?.[name];
-    if (typeof real !== "function") continue;
-    const trap = trapOf(real as Callable, handler);
-    if (trap !== real && Reflect.set(holder!, name, trap))
-      restorers.push(() => holder![name] === trap && (holder![name] = real));
-  }
+    const isWritable = holder !== null && Object.getOwnPropertyDescriptor(holder, name)!.writable === true;
+    return isWritable ? { holder: holder!, name, handler, real: undefined, trap: undefined } : [];
+  });
 }
 
-/** Looks them up each time, since fake timers and simulations replace them too. */
-function replaceSources(): void {
+/** Each run of a view replaces the sources, and finding them takes ten times as long as that. */
+let found: { readonly owners: readonly unknown[]; readonly slots: readonly Slot[] } | undefined;
+
+/** Finds them anew if fake timers or a simulation have put theirs in front. */
+function currentSlots(): readonly Slot[] {
   const { crypto, performance, process, Temporal } = globalThis as unknown as Record<
     string,
     Holder | undefined
   >;
-  replace(Date, ["now"], READS_CLOCK);
-  replace(Date.prototype, DATE_METHODS, READS_DATE);
-  replace(performance, ["now"], READS_CLOCK);
-  replace(process?.["hrtime"], ["bigint"], READS_CLOCK);
-  replace(process, ["hrtime", "uptime"], READS_CLOCK);
-  replace(Temporal?.["Now"], TEMPORAL_CLOCKS, READS_CLOCK);
-  replace(Math, ["random"], DRAWS);
-  replace(crypto, ["getRandomValues", "randomUUID"], DRAWS);
-  replace(builtin("node:crypto"), ["randomBytes", "randomFillSync", "randomInt", "randomUUID"], DRAWS);
-  replace(globalThis, ["fetch"], FETCHES);
+  const owners: unknown[] = [Date, performance, crypto, Temporal, Intl.DateTimeFormat];
+  owners.push(
+    performance && Object.hasOwn(performance, "now"),
+    crypto && Object.hasOwn(crypto, "randomUUID"),
+  );
+  if (found?.owners.every((owner, at) => owner === owners[at]) === true) return found.slots;
+  restoreSources();
+  const slots = [
+    slotsIn(Date, ["now"], READS_CLOCK),
+    slotsIn(Date.prototype, DATE_METHODS, READS_DATE),
+    slotsIn(performance, ["now"], READS_CLOCK),
+    slotsIn(process?.["hrtime"], ["bigint"], READS_CLOCK),
+    slotsIn(process, ["hrtime", "uptime"], READS_CLOCK),
+    slotsIn(Temporal?.["Now"], TEMPORAL_CLOCKS, READS_CLOCK),
+    slotsIn(Math, ["random"], DRAWS),
+    slotsIn(crypto, ["getRandomValues", "randomUUID"], DRAWS),
+    slotsIn(builtin("node:crypto"), ["randomBytes", "randomFillSync", "randomInt", "randomUUID"], DRAWS),
+    slotsIn(globalThis, ["fetch"], FETCHES),
+    slotsIn(Intl.DateTimeFormat.prototype, ["formatToParts"], FORMATS),
+  ].flat();
+  return (found = { owners, slots }).slots;
+}
+
+/** Set while the sources are replaced. */
+let restoreFormat: (() => unknown) | undefined;
+
+function replaceSources(): void {
+  for (const slot of currentSlots()) {
+    const { holder, name, handler } = slot;
+    const real = holder[name];
+    if (real === slot.trap || typeof real !== "function") continue;
+    if (real !== slot.real) [slot.real, slot.trap] = [real, trapOf(real as Callable, handler)];
+    holder[name] = slot.trap;
+  }
+  if (restoreFormat !== undefined) return;
   const { prototype } = Intl.DateTimeFormat;
-  replace(prototype, ["formatToParts"], FORMATS);
   const format = Object.getOwnPropertyDescriptor(prototype, "format")!;
-  const get = trapOf(format.get!, GIVES_FORMAT);
-  if (get !== format.get && Reflect.defineProperty(prototype, "format", { get }))
-    restorers.push(() => Reflect.defineProperty(prototype, "format", format));
+  Reflect.defineProperty(prototype, "format", { get: trapOf(format.get!, GIVES_FORMAT) });
+  restoreFormat = () => Reflect.defineProperty(prototype, "format", format);
+}
+
+/** Leaves in place what other code has put there since. */
+function restoreSources(): void {
+  for (const { holder, name, real, trap } of found?.slots ?? [])
+    if (trap !== undefined && holder[name] === trap) holder[name] = real;
+  restoreFormat?.();
+  restoreFormat = undefined;
+}
+
+let isRestoreDue = false;
+
+/** In a microtask, so that the views of one change share a replacement. */
+function restoreSoon(): void {
+  if (isRestoreDue) return;
+  isRestoreDue = true;
+  void Promise.resolve().then(() => {
+    isRestoreDue = false;
+    if (openWatches > 0) return undefined;
+    restoreSources();
+    // Where promise hooks carry a storage, it slows all promises of the process.
+    return promiseHooks() === null ? undefined : watches!.disable();
+  });
 }
 
 /** Runs `body`, and tells `onUse` of each use of a source, until its result has settled. */
-export function watchingSources<R>(
-  onUse: (what: string) => void,
-  body: () => R | Promise<R>,
-): R | Promise<R> {
-  const watch: Watch = { onUse, startMs: unwatched(presentMs), isOpen: true };
+export function watchingSources<R>(onUse: (what: string) => void, body: () => R): R {
+  const watch: Watch = { onUse, Date, startMs: presentMs(Date), isOpen: true };
   watches ??= new (asyncHooks()!.AsyncLocalStorage)<Watch | undefined>();
   openWatches++;
-  replaceSources();
+  if (!isRestoreDue) replaceSources();
   const close = (): void => {
     watch.isOpen = false;
-    if (--openWatches > 0) return;
-    while (restorers.length > 0) restorers.pop()!();
-    // Where promise hooks carry a storage, it slows all promises of the process.
-    if (promiseHooks() !== null) watches!.disable();
+    if (--openWatches === 0) restoreSoon();
   };
   let awaits = false;
   try {
     const result = watches.run(watch, body);
     awaits = isThenable(result);
-    return awaits ? Promise.resolve(result).finally(close) : result;
+    return awaits ? (Promise.resolve(result).finally(close) as R) : result;
   } finally {
     if (!awaits) close();
   }

@@ -5,7 +5,7 @@
  * References that can be seen are pointed at the copy. Where one may be hidden, as in a closure, a bounded
  * number of originals is compared around each call, which fails if it has changed one.
  */
-import { type FieldUsage, FieldWatch, isSame } from "../../../core/algorithms/field-watch.ts";
+import { FieldWatch, isSame } from "../../../core/algorithms/field-watch.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { asStored } from "../calls/scope.ts";
 import { refusal } from "../errors.ts";
@@ -21,9 +21,8 @@ type Watched = readonly [kept: object, part: Part];
 type Contents = readonly [original: object, contents: ArrayLike<unknown>];
 
 export class TransientLinks {
-  /** How writing methods have used the fields here, and in a gateway's copy what its owner reports of that. */
+  /** How writing methods have used the fields here, for gateways of 1.4.0. */
   readonly uses: FieldWatch;
-  usageAtOwner: FieldUsage = {};
   readonly #root: Part;
   readonly #fields: Map<unknown, unknown>;
   /** The fields that were used since the last commit. */
