@@ -19,6 +19,8 @@ export interface Rerun {
   /** Has `send` make the write with options under which it takes effect once, or rejects with `bad-request`. */
   write(write: UserWrite, send: (options: WriteOptions) => Promise<Reply>): Promise<Reply>;
   onRead(target: Target): void;
+  /** For a write with a key of its own that does not pass `write`. */
+  onOtherWrite(): void;
   /** Throws `bad-request`, for a write that no key can protect. `step` is what to do instead. */
   refuse(what: string, step: string): never;
 }

@@ -13,8 +13,8 @@ export interface MadeCall {
 export interface CallKeys {
   /** The idempotency key for a call that may write. Throws `bad-request` if it needs one, and none is `given`. */
   keyOfCall(keyspace: string, object: string, method: string, given: string | undefined): string | undefined;
-  /** Such a call has failed, and none was `given`. */
-  onFailed(error: unknown): void;
+  /** Such a call has failed. `isCounted`: no key was `given`. */
+  onFailed(error: unknown, isCounted: boolean): void;
 }
 
 export interface CallMaker {

@@ -82,8 +82,9 @@ export function asVisitor(connections: PageConnections, visitor: Visitor): AsVis
     return {
       get call() {
         const { call } = at(key ? (keyed ??= connect(key)) : (caller ??= connect()));
-        const rerun = key ? undefined : currentRerun();
-        if (rerun === undefined) return call;
+        const rerun = currentRerun();
+        if (key) rerun?.onOtherWrite();
+        if (key || rerun === undefined) return call;
         const { definition } = connections.core.exposed(keyspace);
         return new Proxy(call, {
           get: (calls, method: string) =>

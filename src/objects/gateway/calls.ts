@@ -362,6 +362,7 @@ export class IncomingCalls {
         allow,
         signature,
         id,
+        isRepeated: call.request.repeated,
         idempotencyKey: session.idempotencyKey,
         timeout,
       };
@@ -445,7 +446,7 @@ export class IncomingCalls {
       if (outcome === null) return;
       if (!exposed.definition.isReplicated) this.#session.core.busyObjects.onAnswered(call.key);
       call.creation?.();
-      mayHaveRun = outcome.ok || stream !== null;
+      mayHaveRun = outcome.ok || stream !== null || outcome.error.isIndefinite === true;
       if (!outcome.ok) throw errorOf(outcome.error);
       const value = exposed.wireOf(outcome.result);
       this.#finish(call, { type: "result", sequence: request.sequence, value }, outcome.position);

@@ -151,7 +151,7 @@ export class Copy<T extends object> {
         : withKey(keyOfUser(transport.user, key), send));
       if (typeof outcome === "string") return decodeValue(outcome, definition.classes);
       const error = errorOf(outcome, thrown);
-      if (givenKey === undefined) rerun?.onFailed(error);
+      rerun?.onFailed(error, givenKey === undefined);
       throw error;
     };
     const methods = definition.methods.map((method) => [method, (...args: unknown[]) => call(method, args)]);

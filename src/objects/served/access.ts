@@ -86,6 +86,7 @@ export class ServedAccess implements ObjectAccess {
           caller,
           allow,
           identity,
+          isRepeated: call.isRepeated,
           idempotencyKey: call.idempotencyKey,
           signature: call.signature ?? this.definition?.signatures.get(method)?.text,
           timeout,

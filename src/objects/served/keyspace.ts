@@ -281,7 +281,7 @@ export class ServedKeyspace<
           try {
             resolve(this.#resultOf(outgoing, answer));
           } catch (error) {
-            if (idempotencyKey === undefined) rerun?.onFailed(neverLeft(answer) ? undefined : error);
+            rerun?.onFailed(neverLeft(answer) ? undefined : error, idempotencyKey === undefined);
             reject(error);
           }
         });

@@ -16,6 +16,10 @@ export interface ErrorRecord {
   readonly stored?: true;
   /** Marks the failure of a timer or a message after direct writes, which a retry would make again. */
   readonly hasWritten?: true;
+  /** A run of the call may have changed something, such as another object (../served/SPEC.md, EF7). */
+  readonly isIndefinite?: true;
+  /** The method can await, and so a run that was lost with its server may have got further than this one. */
+  readonly awaits?: true;
   /** Lets a call of a replicated object run again under its idempotency key. Errors that earlier releases have stored stay final. */
   readonly mayPass?: true;
   readonly issues?: readonly ValueIssue[];
@@ -29,11 +33,16 @@ const MAX_ISSUES = 10;
 export const STORED_NOTE =
   "This error is stored under the call's idempotency key, and the method did not run again.";
 
-/** What a method threw, with its `name`, `message` and `code`. The call changed nothing. */
+/** What a method threw, with its `name`, `message` and `code`. */
 export class MethodError extends Error {
   readonly code: string | number | undefined;
   /** Set if the method did not run, because an earlier call with the same idempotency key has ended with this error. */
   declare readonly stored?: true;
+
+  /** True: the call has changed nothing. False if it may have, as by calling another object before it threw. */
+  get definite(): boolean {
+    return true;
+  }
 
   constructor(record: ErrorRecord, options?: ErrorOptions) {
     const { name, message, code, stored } = record;
@@ -43,6 +52,12 @@ export class MethodError extends Error {
     if (stored) this.stored = true;
     withStack(this, record);
   }
+}
+
+/** For an error of a call that may have changed something, whatever its code says. Other errors stay as they are. */
+export function asIndefinite<E>(error: E): E {
+  const hasFlag = error instanceof MethodError || error instanceof KvorumError;
+  return hasFlag ? Object.defineProperty(error, "definite", { value: false }) : error;
 }
 
 /** Programs compare messages, so only the stack says in words that an error is a stored one. */
@@ -102,6 +117,11 @@ const issuesOf = ({ issues }: InvalidValueError): ValueIssue[] =>
 
 /** The error for the caller. `cause` is what was thrown, if the method ran in this process. */
 export function errorOf(record: ErrorRecord, cause?: unknown): MethodError | KvorumError {
+  const error = recordedError(record, cause);
+  return record.isIndefinite ? asIndefinite(error) : error;
+}
+
+function recordedError(record: ErrorRecord, cause: unknown): MethodError | KvorumError {
   const { refused, code = "", message, issues } = record;
   if (refused !== true || !Object.hasOwn(ERRORS, code))
     return new MethodError(record, cause === undefined ? undefined : { cause });

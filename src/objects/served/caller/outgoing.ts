@@ -38,6 +38,8 @@ export interface Outgoing extends Pick<
    * unsettled calls that this client was given with the same origin and object. The origin is ASCII.
    */
   readonly identity?: Pick<Request, "origin" | "sequence" | "acknowledged" | "stamp"> | undefined;
+  /** Another process has sent it before, and had no answer. */
+  readonly isRepeated?: boolean | undefined;
   /** Sees each `returned` first. If the request stays open for more, it returns the arguments of further copies. */
   readonly onPart?: (answer: Answer) => Uint8Array | null;
 }

@@ -37,6 +37,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { ForgottenCall, RefusedCopy } from "../../classes/access.ts";
+import { afterLostRun } from "../network/answers.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { MAX_OPEN_CALLS } from "../options.ts";
 import { uniqueId } from "../unique-id.ts";
@@ -64,6 +65,10 @@ interface Pending {
   stamp: number | null;
   /** Copies that may have run. For a method's call, one more stands for those of the method's other runs. */
   unanswered: number;
+  /** The lease of the server that was sent the last copy; -1 before the first. */
+  lastLease: number;
+  /** A run may have been lost at an owner other than the one that answers. */
+  hasLostRun: boolean;
   isSent: boolean;
   repeatAt: Millis;
   /** When the last copy was sent, and to which server. */
@@ -173,6 +178,8 @@ export class RequestSender {
       unlisten: onAbort(signal, () => this.#fail(call, abortError(signal!))),
       stamp: (identity ?? madeBy?.maker)?.stamp ?? null,
       unanswered: origin === "" ? 0 : 1,
+      lastLease: -1,
+      hasLostRun: outgoing.isRepeated === true,
       isSent: false,
       repeatAt: 0,
       sentAt: 0,
@@ -247,7 +254,9 @@ export class RequestSender {
       if (call.isSent || call.deadline <= now) continue;
       const { args } = call;
       const { madeBy } = call.outgoing;
-      call.server = owner.name;
+      const isAnswered = call.unanswered === (originOf(call.outgoing) === "" ? 0 : 1);
+      call.hasLostRun ||= !isAnswered && (call.server !== owner.name || call.lastLease !== owner.lease);
+      [call.server, call.lastLease] = [owner.name, owner.lease];
       const hasArgs = call.lease === owner.lease && args.length > MAX_REPEATED_BYTES;
       writeRequest(
         this.#network.to(owner.name),
@@ -330,7 +339,7 @@ export class RequestSender {
   #onReply(call: Pending, reply: Answer): void {
     const number = Math.max(call.number, this.#progress.get(call.server)?.number ?? 0);
     this.#progress.set(call.server, { at: this.#driver.clock.now(), number });
-    this.#settle(call, reply);
+    this.#settle(call, call.hasLostRun && reply.kind === "threw" ? afterLostRun(reply) : reply);
   }
 
   #onAnswer(number: number, answer: Answer): void {
@@ -339,7 +348,8 @@ export class RequestSender {
     const args = answer.kind === "returned" ? call.outgoing.onPart?.(answer) : null;
     if (args) return this.#keepOpen(call, args);
     if (answer.kind === "returned" || answer.kind === "threw") return this.#onReply(call, answer);
-    if (answer.kind !== "lost") call.unanswered--;
+    if (answer.kind === "lost") call.hasLostRun = true;
+    else call.unanswered--;
     if (answer.kind === "refused") return this.#fail(call, refusalOf(answer));
     if (answer.kind === "too-old") {
       if (call.unanswered > 0) {

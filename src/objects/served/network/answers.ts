@@ -28,12 +28,48 @@ export const outcomeOf = ({ kind, body, position = 0 }: Answer): CallOutcome =>
     ? { ok: true, result: textOf(body), position }
     : { ok: false, error: JSON.parse(textOf(body)) as ErrorRecord };
 
+interface FailedCall {
+  readonly from: string;
+  readonly request: Request;
+  readonly writes: { readonly count: number };
+}
+
+type FailingHost = Pick<Backend, "report" | "definition"> & { readonly awaitingMethods: ReadonlySet<string> };
+
+/** The error as the caller gets it, with what the owner knows of the call's effects (../SPEC.md, EF7). */
+export function errorFor(
+  call: FailedCall,
+  outcome: Extract<Applied, { ok: false }>,
+  host: FailingHost,
+): ErrorRecord {
+  const error = locatedError(call, outcome, host);
+  if (call.writes.count > 0) return { ...error, isIndefinite: true };
+  const [{ method }, { definition, awaitingMethods }] = [call.request, host];
+  return mayAwait(definition, awaitingMethods, method) ? { ...error, awaits: true } : error;
+}
+
+/** `seen`: the methods that have returned a promise here. */
+export const mayAwait = (
+  definition: Backend["definition"],
+  seen: ReadonlySet<string>,
+  method: string,
+): boolean =>
+  seen.has(method) ||
+  (definition.has(method) && definition.functionOf(method).constructor.name === "AsyncFunction");
+
+/** For a caller that has had no answer from another owner, whose run may have written. */
+export function afterLostRun(answer: Answer): Answer {
+  const outcome = outcomeOf(answer);
+  if (outcome.ok || outcome.error.awaits !== true) return answer;
+  return { ...answer, ...threw({ ...outcome.error, isIndefinite: true }) };
+}
+
 /**
  * Tells the caller where its method has failed. Callers by HTTP, and those with only the role `call`, get no stack, so
  * for them the server reports bugs itself.
  */
-export function errorFor(
-  { from, request }: { readonly from: string; readonly request: Request },
+function locatedError(
+  { from, request }: FailedCall,
   { error, thrown }: Extract<Applied, { ok: false }>,
   host: Pick<Backend, "report">,
 ): ErrorRecord {

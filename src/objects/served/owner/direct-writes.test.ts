@@ -444,3 +444,100 @@ test("a replicated object's key keeps a result or a PublicError, and no other er
     await expect(add(mine, "refund", -1)).rejects.toThrow("No refunds.");
     await expect(add(mine, "refund", -1)).rejects.toMatchObject({ stored: true });
   }));
+
+const flagOf = (reply: Promise<unknown>): Promise<unknown> =>
+  reply.catch(({ definite }: { definite: boolean }) => definite);
+
+/** Gives the call of a page, and that of `app.as`. */
+async function visited({ sim }: Scene) {
+  const process = sim.spawn("gateway", (db) =>
+    gateway(db, {
+      authenticate: () => ({ id: "ada" }),
+      objects: { orders: { allow: () => true, expose: ["run"] } },
+      onError: () => undefined,
+    }),
+  );
+  return { app: await process.ready(), visitor: sim.visit("ada", process) };
+}
+
+test.each<[string, boolean, Script]>([
+  ["nothing", true, () => undefined],
+  ["reads", true, async (db) => [await db.counts.get("a"), await db.accounts.get("a").call.total()]],
+  ["a write for the commit", true, (db, { writes }) => void writes(db).values.set("a", 1)],
+  [
+    "a call that has thrown",
+    true,
+    (db) => (failures.push(new Error("no")), db.accounts.get("a").call.add(1)),
+  ],
+  ["a replicated call that has thrown", true, async (db) => (await db.tallies.open("a")).call.add(-1)],
+  ["a refused write", true, (db) => db.merged.increment("a")],
+  ["a call", false, (db) => db.accounts.get("a").call.add(1)],
+  ["a call with a key", false, (db) => db.accounts.get("a", { idempotencyKey: "k" }).call.add(1)],
+  [
+    "a call that has written and thrown",
+    false,
+    (db, { name }) => (name === "inner" ? db.counts.increment("a") : db.orders.get("inner").call.run()),
+  ],
+  ["a replicated call", false, async (db) => (await db.tallies.open("a")).call.add(1)],
+  ["an increment", false, (db) => db.counts.increment("a")],
+  ["a write that replaces", false, (db) => db.values.set("a", 1)],
+  ["a repeatable write", false, (db, { repeatable }) => repeatable(() => db.merged.increment("a"))],
+])("an error after %s has definite: %s", (_what, definite, write) =>
+  play(
+    async (db, context) => {
+      await write(db, context);
+      throw new PublicError("Sold out.");
+    },
+    async (scene) => {
+      const { app, visitor } = await visited(scene);
+      const keyed = () => app.as({ id: "ada" }).orders.get("a", { idempotencyKey: "once" }).call.run();
+      const calls = [
+        () => scene.db.orders.get("a").call.run(),
+        () => visitor.page.orders.get("a").call.run(),
+        keyed,
+        keyed,
+      ];
+      for (const call of calls) expect(await flagOf(call())).toBe(definite);
+    },
+  ),
+);
+
+/** Only its first run gets as far as the write. */
+const writeOnce: Script = async (db) => {
+  if (runs > 1) throw new PublicError("Sold out.");
+  await db.accounts.get("a").call.add(1);
+};
+
+test.each(["client", "page", "page that has reconnected"])(
+  "an error is indefinite for a %s if a lost run has written",
+  (caller) =>
+    play(writeOnce, async (scene) => {
+      const { visitor } = await visited(scene);
+      const flag = flagOf((caller === "client" ? scene.db : visitor.page).orders.get("a").call.run());
+      if (caller === "page that has reconnected")
+        void scene.sim.sleep(400).then(() => (visitor.disconnect(), visitor.restore()));
+      await scene.crash();
+      expect([await flag, await scene.db.accounts.get("a").call.total()]).toEqual([false, 1]);
+    }),
+);
+
+test("an error is indefinite if an earlier call with its key has written", () =>
+  play(
+    async (db, context) => {
+      await writeOnce(db, context);
+      throw new Error("503");
+    },
+    async ({ db }) => {
+      const { call } = db.orders.get("a", { idempotencyKey: "k" });
+      expect([await flagOf(call.run()), await flagOf(call.run()), runs]).toEqual([false, false, 2]);
+    },
+  ));
+
+test("Kvorum's refusal of a result is indefinite after a write, and so is the error of a stream", () =>
+  play(
+    (db) => db.counts.increment("a").then(() => Symbol("cannot be stored")),
+    async ({ db }) => {
+      const { call } = db.orders.get("a");
+      expect([await flagOf(call.run()), await flagOf(call.stream().next())]).toEqual([false, false]);
+    },
+  ));

@@ -5,9 +5,10 @@ import type { Rerun, UserWrite } from "../../../client/calls/rerun.ts";
 import type { Target } from "../../../client/machine/call.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { murmur128 } from "../../../core/encoding/hash64.ts";
-import { KvorumError } from "../../../core/errors.ts";
+import { isDefinite, KvorumError } from "../../../core/errors.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { CallKeys } from "../../classes/maker.ts";
+import { MethodError } from "../../state/errors.ts";
 
 /** Commands that a second run may give other values, such as a time from the clock, without adding to the first. */
 const REPLACING = /^(set|hset|zadd|pexpire|zremrangebyscore|xtrim|queue\.schedule)$/;
@@ -32,16 +33,18 @@ export interface Repetition {
 }
 
 export class DirectWrites implements Rerun, CallKeys {
-  hasWritten = false;
   /** The writes that may have taken effect, and that only the identity of this run keeps from being added again. */
   count = 0;
   /** Null if another run need not make the same writes, as in background work. */
   readonly #repetition: Repetition | null;
+  /** Counts all writes, until they have certainly changed nothing. */
+  readonly #all: { count: number };
   readonly #beforeWrite: () => void;
   readonly #counts = new Map<string, number>();
   readonly #read = new Set<string>();
 
-  constructor(repetition: Repetition | null, beforeWrite: () => void) {
+  constructor(repetition: Repetition | null, all: { count: number }, beforeWrite: () => void) {
+    this.#all = all;
     this.#repetition = repetition;
     this.#beforeWrite = beforeWrite;
   }
@@ -50,7 +53,21 @@ export class DirectWrites implements Rerun, CallKeys {
     if (this.#repetition !== null) for (const key of keysOf(target)) this.#read.add(key);
   }
 
+  onOtherWrite(): void {
+    this.#all.count++;
+  }
+
   async write(write: UserWrite, send: (options: WriteOptions) => Promise<Reply>): Promise<Reply> {
+    this.#all.count++;
+    try {
+      return await this.#write(write, send);
+    } catch (error) {
+      this.onFailed(error, false);
+      throw error;
+    }
+  }
+
+  async #write(write: UserWrite, send: (options: WriteOptions) => Promise<Reply>): Promise<Reply> {
     const { target, operation, kind, options, takesKey } = write;
     if (options.delivery === "at-least-once") return send(options);
     const calls = operation.kind === "command" ? [operation] : operation.calls;
@@ -79,7 +96,7 @@ export class DirectWrites implements Rerun, CallKeys {
         idempotencyLifetime: this.#repetition!.lifetime,
       });
     } catch (error) {
-      if (!replaces) this.onFailed(error);
+      if (!replaces) this.#uncount(error);
       if (!(error instanceof KvorumError) || error.code !== "idempotency-mismatch") throw error;
       throw new KvorumError(
         error.code,
@@ -91,6 +108,7 @@ export class DirectWrites implements Rerun, CallKeys {
 
   keyOfCall(keyspace: string, object: string, method: string, given: string | undefined): string | undefined {
     this.#onWrite();
+    this.#all.count++;
     if (given === undefined) this.count++;
     if (given !== undefined || this.#repetition?.isKeyed === false) return given;
     const place = `${JSON.stringify(object)} in ${keyspace}`;
@@ -100,9 +118,15 @@ export class DirectWrites implements Rerun, CallKeys {
     );
   }
 
-  onFailed(error: unknown): void {
+  onFailed(error: unknown, isCounted: boolean): void {
+    const hasFlag = error instanceof KvorumError || error instanceof MethodError;
+    if (!hasFlag || (error.definite && error.code !== "idempotency-mismatch")) this.#all.count--;
+    if (isCounted) this.#uncount(error);
+  }
+
+  #uncount(error: unknown): void {
     const mayHaveWritten =
-      error instanceof KvorumError && (!error.definite || error.code === "idempotency-mismatch");
+      error instanceof KvorumError && (!isDefinite(error) || error.code === "idempotency-mismatch");
     if (!mayHaveWritten) this.count--;
   }
 
@@ -115,7 +139,6 @@ export class DirectWrites implements Rerun, CallKeys {
   }
 
   #onWrite(): void {
-    this.hasWritten = true;
     if (this.#repetition !== null) this.#beforeWrite();
   }
 

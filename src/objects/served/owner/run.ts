@@ -88,6 +88,8 @@ export interface Cause {
   readonly id: string;
   /** For the calls that the run makes. Null: its `now`. */
   readonly stamp: number | null;
+  /** For a call: counts what its runs may have changed before their commit, which a failure does not take back. */
+  readonly writes?: { count: number };
 }
 
 export class Run implements ServedContext, Maker, CallMaker, TableContext, ComputingContext {
@@ -125,6 +127,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   /** What its sockets and channels do after the commit. */
   readonly effects: (() => void)[] = [];
   readonly #stamp: number | null;
+  readonly #writes: { count: number };
   readonly #schedule: Schedule | null;
   #time: "unread" | "read" | "kept";
   #cancellation: AbortController | null = null;
@@ -138,7 +141,12 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   /** The number of calls that it has made, by their target. */
   #made: Map<string, number> | null = null;
 
-  constructor(host: RunHost, { id, stamp }: Cause, now: number, schedule: Schedule | null) {
+  constructor(
+    host: RunHost,
+    { id, stamp, writes = { count: 0 } }: Cause,
+    now: number,
+    schedule: Schedule | null,
+  ) {
     this.host = host;
     this.name = host.name;
     this.tableDraft = host.tables && new TableDraft(host.tables, this);
@@ -147,6 +155,9 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     this.#time = kept === undefined ? "unread" : "kept";
     this.cause = this.lineage = id;
     this.#stamp = stamp;
+    this.#writes = writes;
+    // An earlier run was lost while it awaited.
+    if (kept !== undefined) writes.count++;
     this.#schedule = schedule;
   }
 
@@ -201,7 +212,9 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     if (key === null) return;
     this.lineage = `key ${idOf(binaryString(key.key))}`;
     const kept = this.#schedule?.timeOf(this.lineage);
-    if (kept !== undefined) [this.startedAt, this.#time] = [kept, "kept"];
+    if (kept === undefined) return;
+    [this.startedAt, this.#time] = [kept, "kept"];
+    this.#writes.count++;
   }
 
   /** What a retry with the same idempotency key has to know. Null if no run can have written. */
@@ -225,7 +238,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
 
   get rerun(): DirectWrites | undefined {
     if (this.repeats === "none" || repeatables?.getStore() === this) return undefined;
-    return (this.#directWrites ??= new DirectWrites(this.#repetition(), () => {
+    return (this.#directWrites ??= new DirectWrites(this.#repetition(), this.#writes, () => {
       if (!this.#isPlainCall && this.#time === "unread") this.#time = "read";
       this.#keepTime();
       this.#awaitsCommits ||= this.#time === "kept";
@@ -381,7 +394,11 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   get repeatable(): ServedContext["repeatable"] {
-    return (body) => (repeatables ??= new (asyncHooks()!.AsyncLocalStorage)()).run(this, body);
+    return (body) => {
+      // Nothing sees the writes within it.
+      this.#writes.count++;
+      return (repeatables ??= new (asyncHooks()!.AsyncLocalStorage)()).run(this, body);
+    };
   }
 
   get writes(): ServedContext["writes"] {

@@ -131,6 +131,7 @@ export class ScheduleRunner implements SendingObject {
     if (task.kind === "update") task.change();
     if (task.kind === "update" || task.kind === "due") return AGAIN;
     if (task.kind === "call" && task.request.kind === "message") return this.#receive(task);
+    if (task.kind === "call") return new Run(this.#object, task, this.host.time(), this.#schedule);
     // A timer may ring long after it was due, and calls with so old a stamp would be refused.
     return this.#run(task.id, task.kind === "timer" && task.timer.name !== ALARM ? null : task.stamp);
   }

@@ -55,6 +55,8 @@ export interface CallTask extends Queued, CallIdentity {
   round: number;
   /** It has run here, and its commit has not been confirmed. */
   hasRun: boolean;
+  /** Those of all its known runs (`Cause`). */
+  readonly writes: { count: number };
   /** A commit of it had no known outcome. */
   isInDoubt: boolean;
   /** It only looks at the object: a read-only method, a follower or an inspection. */
@@ -181,6 +183,7 @@ export function callTask(from: string, request: Request, now: Millis, definition
     receivedAt: now,
     deadline: now + request.timeout,
     hasRun: false,
+    writes: { count: 0 },
     isInDoubt: false,
     isRead:
       kind === "call" || kind === "read"

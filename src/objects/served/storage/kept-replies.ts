@@ -30,6 +30,7 @@ import type { Backend } from "../base/backend.ts";
 interface KeyedCall {
   readonly request: Request;
   readonly args: Uint8Array | null;
+  readonly writes: { count: number };
   key: IdempotencyKey | null;
 }
 
@@ -80,6 +81,8 @@ export class IdempotencyKey {
     const answer = readAnswer(reader);
     if (reader.remaining === 0) return markedAsStored(answer);
     this.firstRun = JSON.parse(textOf(reader.bytes())) as FirstRun;
+    const earlier = outcomeOf(answer);
+    if (this.firstRun.writes > 0 || (!earlier.ok && earlier.error.isIndefinite)) task.writes.count++;
     return null;
   }
 

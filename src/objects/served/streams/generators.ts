@@ -1,4 +1,5 @@
 /** The generators that run on one object and may write, and how they share it with its calls (SPEC.md). */
+import { mayAwait } from "../network/answers.ts";
 import type { Stepping } from "../owner/order.ts";
 import { methodOf, type ObjectHost, type Task } from "../owner/tasks.ts";
 
@@ -62,10 +63,6 @@ export class Generators implements Stepping {
 
   #mayAwait(task: Task): boolean {
     if (task.kind !== "call" && task.kind !== "timer" && task.kind !== "socket") return false;
-    const [method, { definition, awaitingMethods }] = [methodOf(task), this.#host];
-    return (
-      awaitingMethods.has(method) ||
-      (definition.has(method) && definition.functionOf(method).constructor.name === "AsyncFunction")
-    );
+    return mayAwait(this.#host.definition, this.#host.awaitingMethods, methodOf(task));
   }
 }

@@ -4,6 +4,7 @@ import { CLOSE, MIN_PULL_TIMEOUT_MS, pullBytes } from "../../../api/objects/stre
 import { abortError, onAbort } from "../../../client/calls/abort-signal.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { type AccessCall, type CallOutcome, DETACHED, type OnCallerRead } from "../../classes/access.ts";
+import { asIndefinite } from "../../state/errors.ts";
 import type { Outgoing } from "../caller/outgoing.ts";
 import type { RequestSender } from "../caller/requests.ts";
 import { type Batch, interrupted } from "./wire.ts";
@@ -86,7 +87,8 @@ export function readStream(
       } catch (error) {
         if (isOver) return end(undefined);
         end(undefined);
-        throw error;
+        // A stream commits as it goes.
+        throw asIndefinite(error);
       }
     },
     async return(value: unknown) {

@@ -19,6 +19,7 @@ export const thrown = z.object({
 export const errorRecord = thrown.extend({
   message: z.string(),
   refused: z.boolean().optional(),
+  isIndefinite: z.boolean().optional(),
   /** Not an error: the method streams, and this is the stream's id. */
   stream: z.string().optional(),
 });
@@ -40,16 +41,12 @@ export function decoded<T>(text: string, schema: z.ZodType<T>): T {
   return value;
 }
 
-export function problemOf({
-  name,
-  code,
-  message,
-  refused,
-  stored,
-}: z.infer<typeof errorRecord>): HttpProblem {
-  if (refused === true && Object.hasOwn(ERRORS, code ?? "")) return problem(code as ErrorCode, message);
-  const { status, body } = refusal("method-threw", { message });
-  const error = { ...body.error, thrown: { name, code, stored } };
+export function problemOf(record: z.infer<typeof errorRecord>): HttpProblem {
+  const { name, code, message, refused, stored, isIndefinite } = record;
+  const isOwn = refused === true && Object.hasOwn(ERRORS, code ?? "");
+  const { status, body } = isOwn ? problem(code as ErrorCode, message) : refusal("method-threw", { message });
+  const definite = body.error.definite && isIndefinite !== true;
+  const error = { ...body.error, definite, ...(!isOwn && { thrown: { name, code, stored } }) };
   return new HttpProblem({ status, body: { error } });
 }
 
