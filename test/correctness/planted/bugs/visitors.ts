@@ -35,6 +35,14 @@ export const VISITOR_BUGS: readonly PlantedBug[] = [
     scenarios: ["visitors"],
   },
   {
+    name: "page-gets-fields-of-instance",
+    breaks: "Pages get all fields of an instance, whatever its `toJSON` has chosen.",
+    file: "views/instances.ts",
+    find: `const chosen = choose();`,
+    replace: `const chosen = value;`,
+    scenarios: ["visitors"],
+  },
+  {
     name: "dead-gateway-keeps-visits",
     breaks: "The visitors of a gateway that was killed never leave.",
     file: "presence/visits.ts",
