@@ -1,9 +1,9 @@
 /** A value that is replaced when one of its fields changes, as `useSyncExternalStore` expects. */
-import { Turns } from "../../client/turns.ts";
+import { ListenerTurns } from "../../client/listener-turns.ts";
 import { notify } from "../../client/user-code.ts";
 
 /** For all stores, since a call changes several. */
-const turns = new Turns();
+const turns = new ListenerTurns();
 
 const isSame = <T extends object>(next: T, old: T, ignored?: string): boolean =>
   (Object.keys(next) as (keyof T)[]).every(

@@ -9,7 +9,7 @@ import type { CallTag } from "../../../api/objects/effects.ts";
 import { BEGINNING, type LinkedEntry, precedes } from "../../../api/types/stream/linked.ts";
 import { closedError } from "../../../client/errors.ts";
 import { inCleanContext, notifyLater } from "../../../client/process/contexts.ts";
-import { Turns } from "../../../client/turns.ts";
+import { ListenerTurns } from "../../../client/listener-turns.ts";
 import { notify, readable } from "../../../client/user-code.ts";
 import type { LiveStatus } from "../../../client/watch/status.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
@@ -69,7 +69,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
   firstVersion = 0;
   readonly #setup: CopySetup<T>;
   readonly #options: FollowerOptions;
-  readonly #turns = new Turns();
+  readonly #turns = new ListenerTurns();
   readonly #queue = new CallQueue();
   readonly #display: Display<T>;
   readonly #recorder: EffectsRecorder<T>;

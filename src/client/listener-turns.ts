@@ -2,7 +2,7 @@
  * Runs listeners one after another, never one within another. A listener that changes what listeners see, as by a call,
  * does not run again in the same round, where it would repeat that call without end.
  */
-export class Turns {
+export class ListenerTurns {
   /** Grows with each change. */
   changes = 0;
   /** Those that are due, or have made a change in this round. */
