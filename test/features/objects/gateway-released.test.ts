@@ -32,6 +32,17 @@ class Room {
   }
 }
 
+class Hall {
+  left = 0;
+
+  exit(): void {
+    this.left++;
+  }
+  count(): number {
+    return this.left;
+  }
+}
+
 const cluster = await startNode();
 const BUILDS = { "today's": () => Promise.resolve(TODAY), "the released": released };
 let names = 0;
@@ -139,6 +150,39 @@ describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))("beside the last rel
     await expect
       .poll(() => rooms.flatMap(({ present }) => present.map(({ visitor }) => visitor.price.euros)))
       .toEqual([1.5, 1.5, 1.5, 1.5]);
+  });
+
+  test("a visit without a join method leaves once at the released server, and in the released copies", async () => {
+    async function dbOf({ connect, served, replicated }: Build) {
+      const keyspaces = { halls: served(Hall, { shards: 1 }), copied: replicated(Hall, { shards: 1 }) };
+      const db = await connect(cluster, { keyspaces, ensure: true });
+      onTestFinished(() => db.close());
+      return db;
+    }
+    const [old, db] = [await dbOf(await released()), await dbOf(TODAY)];
+    await old.halls.serve();
+    await old.halls.get("hall").call.exit();
+    const following = await old.copied.open("hall");
+    const errors: Error[] = [];
+    const exposure = { allow: () => true, view: () => 0, presence: { leave: "exit" } } as const;
+    const app = TODAY.gateway(db, {
+      authenticate: ({ token }) => ({ id: token }),
+      objects: { halls: exposure, copied: exposure },
+      onError: (error) => errors.push(error),
+    });
+    const page = TODAY.connectPage<typeof app>("http://127.0.0.1/kvorum", {
+      token: "ada",
+      transport: "http",
+      fetch: (url, init) => app.fetch(new Request(url, init)),
+    });
+    const halls = [page.halls.get("hall"), page.copied.get("hall")];
+    for (const hall of halls) hall.subscribe(() => undefined);
+    await Promise.all(halls.map((hall) => hall.read()));
+    await app.close();
+    page.close();
+    const later = await (await dbOf(await released())).copied.open("hall");
+    const counts = [old.halls.get("hall"), following, later].map(({ call }) => call.count());
+    expect([await Promise.all(counts), errors]).toEqual([[2, 1, 1], []]);
   });
 });
 
