@@ -34,6 +34,8 @@ export interface ObjectAccess {
   exists(name: string): Promise<boolean>;
   /** Rejects unless this program can load the object's latest state. Only replicated classes have it. */
   load?(name: string): Promise<void>;
+  /** Rejects if this build would lose stored data. Only replicated classes have it, since `serve` checks the others. */
+  admit?(): Promise<unknown>;
   /**
    * Follows the committed state until `close`, through all failures. It creates no object: one that does not
    * exist has its initial state. `onChange` is called, never from within `follow`, after any property of the

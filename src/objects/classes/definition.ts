@@ -30,6 +30,7 @@ import type { ValueClass, ValueClasses } from "../state/values/value-classes.ts"
 import { computedMethod } from "./computed.ts";
 import { DEFAULT_MAX_ARGUMENT_BYTES, decodeValue, encodeArguments, tooLarge } from "./encoding.ts";
 import { membersOfClass } from "./outline.ts";
+import { type Declared, declaredIn } from "./releases/admission.ts";
 import { idOfCode, idOfName, isNamed, MAX_RELEASE_LENGTH, type Release } from "./releases/release.ts";
 import type { MethodName, ObjectClass, Schemas } from "./types.ts";
 import { checkTableSteps, tablesIn } from "./table.ts";
@@ -183,8 +184,8 @@ export class Definition<T extends object = object> {
   readonly comparison: Comparison;
   /** For each method and hook, the form in which its requests carry the release. */
   readonly signatures: ReadonlyMap<string, KnownSignature>;
-  /** The names of its tables. Null if no instance could be tried out. */
-  tables: readonly string[] | null = null;
+  /** Null if no instance could be tried out. */
+  declared: Declared | null = null;
   /** What a server publishes of that instance. */
   members: ClassOutline["members"];
   readonly #options: object;
@@ -239,7 +240,7 @@ export class Definition<T extends object = object> {
       throw badRequest("schemas is an object with a schema for each method: { bid: z.tuple([…]) }.");
     this.#schemas = new Map(Object.entries(schemas));
     for (const [method, schema] of this.#schemas) {
-      if (!all.includes(method)) throw this.#unknown(method);
+      if (!this.has(method) || hooks.includes(method)) throw this.#unknown(method);
       if (schema !== undefined && typeof schema?.["~standard"]?.validate !== "function")
         throw badRequest(`schemas.${method} is not a Standard Schema, such as z.tuple([…]).`);
     }
@@ -276,7 +277,7 @@ export class Definition<T extends object = object> {
       this.checkDependencies("", initial.fields);
       checkTableSteps(tablesIn(graph), this);
       if (server !== undefined) this.members = membersOfClass(this, initial, tablesIn(graph));
-      this.tables = [...tablesIn(graph).keys()];
+      this.declared = declaredIn(initial);
     });
     if (lack !== null && (replicated || server !== undefined)) throw lack;
     this.canConstruct = lack === null;
@@ -303,6 +304,11 @@ export class Definition<T extends object = object> {
       hooks: this.#hooks,
       server: { release: this.release, dependencies, report },
     });
+  }
+
+  /** The names of its tables, if they are `declared`. */
+  get tables(): readonly string[] | null {
+    return this.declared?.tables ?? null;
   }
 
   /** Whether the class has this method or hook. */

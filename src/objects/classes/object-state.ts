@@ -22,7 +22,6 @@ import { atOnce, inSlices, type Work } from "../state/slices.ts";
 import { stepsFor } from "../state/steps.ts";
 import type { Definition } from "./definition.ts";
 import { encodeResult } from "./encoding.ts";
-import { reportLeftFields, warnOfRename } from "./releases/renames.ts";
 import type { StateOf } from "./types.ts";
 
 export type { Applied };
@@ -174,8 +173,7 @@ export class ObjectState<T extends object = object> {
     if (this.version === definition.version) return this;
     const subject = `The object ${JSON.stringify(this.#name)}`;
     const steps = stepsFor(subject, definition.migrations, this.version, definition.version);
-    const { graph, initial } = yield* migrate(definition, this.#name, this.#graph, steps, tables);
-    if (steps.length === 0) reportLeftFields(definition, subject, this.version, this.#graph, initial);
+    const { graph } = yield* migrate(definition, this.#name, this.#graph, steps, tables);
     return new ObjectState(definition, this.#name, graph, definition.version);
   }
 
@@ -364,11 +362,7 @@ export class ObjectState<T extends object = object> {
     if (this.version !== definition.version || !definition.canConstruct) return this;
     const initial = construct(definition, timelessContext(this.#name));
     const added = [...initial.fields].filter(([name]) => !this.#graph.fields.includes(name));
-    if (added.length > 0) {
-      this.#newFields = new Map(added);
-      const removed = this.#graph.fields.filter((name) => !initial.fields.has(name));
-      warnOfRename(definition, this.#name, removed, this.missingFields);
-    }
+    if (added.length > 0) this.#newFields = new Map(added);
     attach(this.#graph, initial);
     letGoInitial(this.#graph, initial);
     return this;

@@ -206,7 +206,7 @@ export function checkTableSteps(
 }
 
 /** The tables of a state, by the names of their fields. */
-export function tablesIn({ transient }: Graph): Map<string, TableDeclaration> {
+export function tablesIn({ transient }: Pick<Graph, "transient">): Map<string, TableDeclaration> {
   const tables = new Map<string, TableDeclaration>();
   for (const [name, value] of transient ?? [])
     if (isTable(value)) tables.set(name as string, value[TABLE] as TableDeclaration);

@@ -81,7 +81,7 @@ export interface NamingSchemas<Checked extends string> {
 export type Schemas<T> = {
   // With `void`, the compiler does not infer the method's result. That may depend on `servedContext<Db>()`, and so on
   // the very declaration that has these schemas.
-  readonly [Name in MethodName<T>]?: T[Name] extends (...args: infer Args) => void
+  readonly [Name in MethodName<T> | (keyof T & `_${string}`)]?: T[Name] extends (...args: infer Args) => void
     ? StandardSchema<unknown, Readonly<Args>>
     : never;
 };

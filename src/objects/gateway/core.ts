@@ -24,6 +24,7 @@ import { TokenBucket, Quotas } from "./quota.ts";
 import { LaterObjects } from "./later-objects.ts";
 import { Revocations } from "./revocations.ts";
 import { type AnyOptions, refuseOption, type Settings, settingsOf } from "./settings.ts";
+import { RefusedClass } from "./refused-class.ts";
 import { checkVersions, type VersionCheck } from "./version-check.ts";
 
 /** After so long without the cluster, pages are better off at another gateway. */
@@ -94,7 +95,7 @@ export class GatewayCore {
   readonly #presences = new Map<Exposed, Presence>();
   readonly #objects = new Map<string, OpenObject>();
   readonly #laterObjects = new Map<Exposed, LaterObjects>();
-  readonly #versionChecks: readonly (VersionCheck | LaterObjects)[];
+  readonly #versionChecks: readonly (VersionCheck | LaterObjects | RefusedClass)[];
   readonly #reports = new TokenBucket(REPORTS_PER_SECOND);
   readonly #outdatedReports = new ReportThrottle();
   readonly #allowReports = new ReportThrottle();
@@ -135,7 +136,11 @@ export class GatewayCore {
         this.report(`Publishing the methods of ${name}`, error),
       );
     }
-    this.#versionChecks = [...checkVersions(this.keyspaces, reportHealth), ...this.#laterObjects.values()];
+    this.#versionChecks = [
+      ...checkVersions(this.keyspaces, reportHealth),
+      ...this.#laterObjects.values(),
+      ...Array.from(this.#laterObjects.keys(), ({ access }) => new RefusedClass(access, reportHealth)),
+    ];
   }
 
   get openObjects(): number {
@@ -143,7 +148,7 @@ export class GatewayCore {
   }
 
   /** A check that has found objects which no server can load. One that makes the gateway outdated comes first. */
-  get failedVersionCheck(): VersionCheck | LaterObjects | undefined {
+  get failedVersionCheck(): VersionCheck | LaterObjects | RefusedClass | undefined {
     const failed = this.#versionChecks.filter(({ problem }) => problem !== undefined);
     return failed.find(({ isOutdated }) => isOutdated) ?? failed[0];
   }

@@ -18,6 +18,8 @@ import type { Definition } from "../classes/definition.ts";
 import type { ChannelIdentity, Delivery, Encoded, Receipt, Receiver } from "../classes/receiver.ts";
 import { tooEarly } from "../classes/releases/release.ts";
 import { droppedInputs } from "../classes/releases/dropped-inputs.ts";
+import type { Layout } from "../classes/releases/layout.ts";
+import { oldShapesIn } from "../classes/releases/old-shapes.ts";
 import { releaseIn } from "../classes/releases/signature.ts";
 import { errorOf, recordOf } from "../state/errors.ts";
 import { withFrames } from "../state/calls/frames.ts";
@@ -45,22 +47,24 @@ const isNoOutcome = (outcome: Outcome): boolean =>
 
 type Answered<T extends object> = { readonly outcome: Outcome; readonly follower: Follower<T> };
 
+interface Objects<T extends object> {
+  readonly open: (name: string) => Promise<Follower<T>>;
+  readonly exists: (name: string) => Promise<boolean>;
+  readonly admit: () => Promise<Layout | undefined>;
+}
+
 export class ReplicatedAccess<T extends object> implements ObjectAccess, Receiver {
   readonly runsInSender = true;
   readonly caller: Caller;
   readonly names: Names;
   readonly definition: Definition;
   readonly exists: (name: string) => Promise<boolean>;
+  readonly admit: () => Promise<Layout | undefined>;
   readonly #copies: SharedCopies<T>;
 
-  constructor(
-    caller: Caller,
-    names: Names,
-    definition: Definition<T>,
-    open: (name: string) => Promise<Follower<T>>,
-    exists: (name: string) => Promise<boolean>,
-  ) {
+  constructor(caller: Caller, names: Names, definition: Definition<T>, { open, exists, admit }: Objects<T>) {
     this.exists = exists;
+    this.admit = admit;
     this.caller = caller;
     this.names = names;
     this.definition = definition as unknown as Definition;
@@ -120,9 +124,11 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
       throw new KvorumError("outdated", `${this.definition.name} has no method "${method}" in this program.`);
     const [asked, { isFromLater }] = [releaseIn(delivery.signature), delivery];
     // A name without a place in the order counts as none.
-    const error = isFromLater
+    let error = isFromLater
       ? tooEarly(method, asked)
       : droppedInputs(this.definition, delivery, isFromLater === false ? asked : { ...asked, id: "" }).error;
+    if (asked.version > 0 && asked.version < this.definition.version)
+      error ??= oldShapesIn(this.definition, delivery, (await this.admit())?.reshaped ?? 0);
     if (error !== null) {
       if (awaitsMethod) throw error;
       return { kind: "refused", error: recordOf(error) };

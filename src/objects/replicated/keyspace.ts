@@ -7,17 +7,22 @@ import { KeyOperations, Keyspace } from "../../client/keyspaces/keyspace.ts";
 import type { Names } from "../../client/schema/names.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
+import type { Definition } from "../classes/definition.ts";
 import { ACCESS, type ObjectAccess } from "../classes/access.ts";
 import { RECEIVER, type Receiver } from "../classes/receiver.ts";
+import { admit, type StoredObject } from "../classes/releases/admission.ts";
+import type { Layout } from "../classes/releases/layout.ts";
 import { type ClassMetrics, METRICS, type MetricsSource, metricsText } from "../classes/telemetry/metrics.ts";
 import type { TraceHook } from "../classes/telemetry/trace.ts";
 import { upgradeAll, type UpgradeReport } from "../classes/upgrade.ts";
 import { ReplicatedAccess } from "./access.ts";
 import { checkTimeout, Copy } from "./copy.ts";
+import { codeOf } from "./errors.ts";
 import { logDivergence } from "./follower/divergence.ts";
 import { Follower, type FollowerOptions } from "./follower/follower.ts";
 import { IdleBudget, overrule } from "./follower/snapshots.ts";
 import { CallTelemetry } from "./follower/telemetry.ts";
+import { replay } from "./replica/loading.ts";
 import type { Classes } from "./replica/runner.ts";
 import type { CopySetup } from "./replica/setup.ts";
 import { Appends } from "./storage/appends.ts";
@@ -70,6 +75,7 @@ export class ReplicatedKeyspace<T extends object, Checked extends string = strin
   readonly #telemetry: CallTelemetry;
   readonly #budget = new IdleBudget();
   #access: ReplicatedAccess<T> | undefined;
+  #admission: Promise<Layout | undefined> | undefined;
 
   constructor(caller: Caller, names: Names, classes: Classes<T>, snapshotEvery: number, trace?: TraceHook) {
     this.#caller = caller;
@@ -159,6 +165,7 @@ export class ReplicatedKeyspace<T extends object, Checked extends string = strin
    * effects of earlier ones stay. Throws `conflict` if a copy writes a snapshot meanwhile.
    */
   async repair(name: string): Promise<{ readonly firstCall: number }> {
+    await this.#admit();
     return { firstCall: await overrule(this.#setup(name)) };
   }
 
@@ -175,14 +182,40 @@ export class ReplicatedKeyspace<T extends object, Checked extends string = strin
   [ACCESS](): ObjectAccess & Receiver {
     const open = (name: string): Promise<Follower<T>> => this.#follow(this.#setup(name), SHARED);
     const exists = (name: string): Promise<boolean> => this.exists(name);
-    return (this.#access ??= new ReplicatedAccess(this.#caller, this.#names, this.#classes[0], open, exists));
+    const keyspace = { open, exists, admit: () => this.#admit() };
+    return (this.#access ??= new ReplicatedAccess(this.#caller, this.#names, this.#classes[0], keyspace));
   }
 
   get [RECEIVER](): Receiver {
     return this[ACCESS]();
   }
 
+  /** A replicated class has no server, so it starts when a client first needs an object. */
+  #admit(): Promise<Layout | undefined> {
+    return (this.#admission ??= admit({
+      caller: this.#caller,
+      names: this.#names,
+      definition: this.#classes[0] as unknown as Definition,
+      time: () => 0,
+      servers: async () => [],
+      objects: () => this.list(),
+      stored: (name) => this.#stored(name),
+    }).catch((error: unknown) => {
+      // A user who may see only some objects cannot tell.
+      if (codeOf(error) === "forbidden") return undefined;
+      this.#admission = undefined;
+      throw error;
+    }));
+  }
+
+  async #stored(name: string): Promise<StoredObject | null> {
+    const onlooker = { writer: "", onSettled: () => undefined, onDiverged: () => undefined };
+    const { version, state } = (await replay(this.#setup(name), onlooker)).replica.runner;
+    return version === 0 ? null : { version, graph: state.graph, tables: [] };
+  }
+
   async #follow(setup: CopySetup<T>, use: Use): Promise<Follower<T>> {
+    await this.#admit();
     const [timeout, snapshotEvery] = [this.#caller.defaultTimeout, this.#snapshotEvery];
     const follower = new Follower(setup, {
       timeout,

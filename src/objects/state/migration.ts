@@ -27,7 +27,7 @@ import { isTable } from "./values/table-field.ts";
 
 /**
  * Leaves `old` as it is. Throws the error of a step, or a refusal of its result. `tables` stand for the stored
- * tables, and are replaced with what the result has for tables.
+ * tables, and are replaced with what the result has for tables. `given` names the fields and tables that the steps return.
  */
 export function* migrate(
   recipe: Recipe,
@@ -35,7 +35,7 @@ export function* migrate(
   old: Graph,
   steps: readonly Step[],
   tables: Fields,
-): Work<{ readonly graph: Graph; readonly initial: Initial }> {
+): Work<{ readonly graph: Graph; readonly given: readonly string[] }> {
   const context = timelessContext(name);
   const data = yield* dataOf(old.root);
   for (const [field, table] of tables) if (!old.root.has(field)) Reflect.set(data as object, field, table);
@@ -51,10 +51,10 @@ export function* migrate(
   let dropped = without(stored.filter(mayBeRows), fields);
   for (const step of later) {
     const before = fields;
-    const given = yield* copyOf(recipe, fields);
-    const held = [...leftOut, ...Object.entries(given).filter(isForTable)];
-    if (leftOut.length > 0) Reflect.setPrototypeOf(given, Object.fromEntries(leftOut));
-    fields = runStep(recipe, context, step, given);
+    const copy = yield* copyOf(recipe, fields);
+    const held = [...leftOut, ...Object.entries(copy).filter(isForTable)];
+    if (leftOut.length > 0) Reflect.setPrototypeOf(copy, Object.fromEntries(leftOut));
+    fields = runStep(recipe, context, step, copy);
     leftOut = without(held, fields);
     // Whether a collection had become a table before a step left it out is not known either. If a table comes out
     // undefined, a trial with those collections shows whether the step was looking for one.
@@ -69,6 +69,7 @@ export function* migrate(
   }
   for (const [field, value] of leftOut) if (isDeclared(field)) fields.set(field, value);
   if (first !== undefined) checkDefined(stored, fields, initial);
+  const given = [...fields.keys()];
   tables.clear();
   for (const [field, value] of fields)
     if (isForTable([field, value])) {
@@ -79,7 +80,7 @@ export function* migrate(
   const graph = recipe.isReplicated
     ? graphOf(recipe, initial, fields)
     : yield* graphInSteps(recipe, initial, fields, digestOf(old.digest));
-  return { graph, initial };
+  return { graph, given };
 }
 
 /** A step that renames a field which the object never got would store `undefined` in place of the initial value. */

@@ -25,12 +25,33 @@ function contentsOf(root: unknown): { objects: ReadonlyMap<unknown, string>; nan
   return { objects, nans };
 }
 
-/** Returns the data after the step, or the step's promise, which the caller refuses. */
-export function checkedResult(name: string, step: (old: unknown) => unknown, old: unknown): unknown {
+const membersOf = (object: object): unknown[] =>
+  object instanceof Map || object instanceof Set
+    ? [...object.entries()].flat()
+    : Object.entries(object).flat();
+
+const hasMembers = (object: object, members: readonly unknown[]): boolean => {
+  const now = membersOf(object);
+  return now.length === members.length && now.every((each, at) => Object.is(each, members[at]));
+};
+
+/**
+ * Returns the data after the step, or the step's promise, which the caller refuses. Calls `onReshaped` if the step has
+ * changed or replaced an object inside the data.
+ */
+export function checkedResult(
+  name: string,
+  step: (old: unknown) => unknown,
+  old: unknown,
+  onReshaped?: () => void,
+): unknown {
   // The remedy is part of the message, since a hint does not reach the caller of a served object.
   const refuse = (problem: string, remedy: string): KvorumError =>
     refusal(new KvorumError("bad-request", `${name} ${problem}, so the data stays as stored. ${remedy}`));
   const before = contentsOf(old);
+  const inner = (onReshaped ? [...before.objects.keys()] : [])
+    .filter((each): each is object => each !== old && !isTable(each) && !ArrayBuffer.isView(each))
+    .map((each) => [each, membersOf(each)] as const);
   const returned = step(old);
   if (isThenable(returned)) return returned;
   const result = returned === undefined ? old : returned;
@@ -43,7 +64,8 @@ export function checkedResult(name: string, step: (old: unknown) => unknown, old
         "To change the argument, use braces: (old) => { old.tags = []; }. To keep only a part, copy it: ({ ...old.part }).",
       );
   }
-  const { nans } = contentsOf(result);
+  const { objects, nans } = contentsOf(result);
+  if (inner.some(([object, members]) => !objects.has(object) || !hasMembers(object, members))) onReshaped!();
   if (nans.length > before.nans.length) {
     const known = new Set(before.nans);
     throw refuse(

@@ -106,6 +106,7 @@ export function stepsFor(
   migrations: Migrations | undefined,
   from: number,
   version: number,
+  onReshaped?: () => void,
 ): Step[] {
   if (migrations === undefined) return [];
   requireSteps(subject, migrations, from, version);
@@ -116,7 +117,7 @@ export function stepsFor(
     if (convert)
       steps.push({
         name,
-        run: (old) => checkedResult(name, (data) => convert(data, to - 1), old),
+        run: (old) => checkedResult(name, (data) => convert(data, to - 1), old, onReshaped),
       });
   }
   return steps;

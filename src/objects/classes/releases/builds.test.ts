@@ -58,6 +58,7 @@ function keyspacesOf(build: Build) {
   const options = {
     shards: 1,
     version,
+    migrations: version > 1 ? { 2: null } : {},
     release: isUnnamed ? undefined : release,
     schemas: { ...anyArguments("note", "hold"), sell: z.tuple([kindOf(build)]) },
   };
@@ -305,25 +306,4 @@ test("a client that is closed while it looks for its view does not reload the pa
     page.close();
     await sim.sleep(10_000);
     expect(onOutdated).not.toHaveBeenCalled();
-  }));
-
-test("in development, a field that is renamed without a version is reported, and an added one is not", () =>
-  play(async ({ sim }) => {
-    class Added extends First {
-      price = 0;
-    }
-    class Renamed extends First {
-      cents = 0;
-    }
-    const counts: number[] = [];
-    const { calls } = vi.mocked(console.warn).mock;
-    for (const Class of [First, Added, First, Renamed]) {
-      const { shows } = await sim.connect({ keyspaces: { shows: served(Class, { shards: 1 }) } });
-      const server = await shows.serve();
-      await shows.get("a").call.sell("adult");
-      await server.drain();
-      counts.push(calls.length);
-    }
-    expect(counts).toEqual([0, 0, 0, 1]);
-    expect(calls[0]![0]).toMatch(/has price, which Renamed lacks.* of cents.*version: 2/);
   }));

@@ -176,8 +176,8 @@ function renewal(all: readonly Published[], entry: string, now: number): Publish
 export const read = async <R>(keyspace: Keyspace, call: Call<R>, hash = SIGNATURES_KEY): Promise<R> =>
   call.decode(await keyspace.caller.read(...request(keyspace, call, hash), { consistency: "linearizable" }));
 
-export const write = (keyspace: Keyspace, call: Call<unknown>, hash = SIGNATURES_KEY): Promise<unknown> =>
-  keyspace.caller.write(...request(keyspace, call, hash), "harmless");
+export const write = async <R>(keyspace: Keyspace, call: Call<R>, hash = SIGNATURES_KEY): Promise<R> =>
+  call.decode(await keyspace.caller.write(...request(keyspace, call, hash), "harmless"));
 
 function request({ names }: Keyspace, { name, rest }: Call<unknown>, hash: string) {
   const key = names.inside(hash);

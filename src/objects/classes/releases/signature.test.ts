@@ -228,7 +228,10 @@ describe("a served call", () => {
       const earlier = await serve(NEW);
       await sim.sleep(61_000);
       await room.plan("post", "timer", "bob");
-      await serve({ ...OLD, rooms: served(ServedBefore, { ...options, version: 2 }) });
+      await serve({
+        ...OLD,
+        rooms: served(ServedBefore, { ...options, version: 2, migrations: { 2: null } }),
+      });
       await earlier.drain();
       await room.post("call", "bob");
       await sim.sleep(6000);

@@ -64,6 +64,14 @@ export function releaseIn(text: string | undefined): Release {
 export const withRelease = (text: string, id: string, ...build: [string?]): string =>
   JSON.stringify([...parseSignature(text)!.slice(0, 5), id, ...build]);
 
+/** `current`, for stored work that has had the signature `stored`. Its arguments keep an earlier version (DP11). */
+export function adopted(stored: string | undefined, current: string | undefined): string | undefined {
+  const [{ version }, parsed] = [releaseIn(stored), parseSignature(current)];
+  return parsed === null || version === 0 || version >= parsed[0]
+    ? current
+    : JSON.stringify([version, ...parsed.slice(1)]);
+}
+
 /** Null unless the text is a signature. Any caller can send one. */
 export function parseSignature(text: string | undefined): Signature | null {
   if (text === undefined) return null;
@@ -106,7 +114,7 @@ function hasCommas(text: string, count: number): boolean {
   return true;
 }
 
-function decoded(args: string): readonly unknown[] {
+export function decoded(args: string): readonly unknown[] {
   try {
     const values = decodeValue(args);
     return Array.isArray(values) ? values : [];

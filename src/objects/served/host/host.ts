@@ -247,6 +247,7 @@ export class ServerHost implements HostServices {
         if (driver.closed) reject(closedError());
         else this.#tick();
       });
+      await this.deploys.admit();
       await this.secret.share();
       this.#liveness.start();
       this.serving = await Serving.start(

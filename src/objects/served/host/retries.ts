@@ -4,6 +4,7 @@
  */
 import type { Action } from "../../../api/objects/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
+import { adopted } from "../../classes/releases/signature.ts";
 import { refusal } from "../../state/errors.ts";
 import { findReceiver } from "../messaging/draft.ts";
 import type { Message } from "../messaging/sent.ts";
@@ -49,19 +50,20 @@ function retry(activation: OwnedActivation, { timers, work, sent, waiting }: Sch
     scheduleRunner,
   } = activation;
   const [{ kind, key }, now] = [note, host.time()];
-  const signatureOf = (method: string) => host.definition.signatures.get(method)?.text;
+  const signatureOf = ({ method, signature }: { method: string; signature?: string | undefined }) =>
+    signature && adopted(signature, host.definition.signatures.get(method)?.text);
   if (kind === "timer") {
     const timer = timers.get(key)!;
     // One that is due may have begun at a former owner, and its id keeps its calls from running twice.
     const { id, at } = timer.at <= now ? timer : { id: uniqueId(host.caller.driver), at: now };
-    timers.set({ ...timer, id, at, failures: 0, signature: timer.signature && signatureOf(timer.method) });
+    timers.set({ ...timer, id, at, failures: 0, signature: signatureOf(timer) });
     waiting.set({ ...note, position: id });
     crashes.endPause(timer);
   } else if (kind === "work") {
     const stored = work.get(key)!;
     // An attempt that has timed out may still be running.
     if (work.failed.has(key)) activation.background?.abandon(key);
-    work.set({ ...stored, failure: undefined, signature: stored.signature && signatureOf(stored.method) });
+    work.set({ ...stored, failure: undefined, signature: signatureOf(stored) });
     activation.background?.retry(key);
     crashes.endPause(stored);
   } else if (kind === "trigger") {
@@ -72,11 +74,14 @@ function retry(activation: OwnedActivation, { timers, work, sent, waiting }: Sch
     const message = sent.all.get(Number(key))!;
     const receiver = findReceiver(host.caller.handles, message.keyspace);
     if (receiver === undefined) return false;
-    const adopted = (each: Message): Message => ({ ...each, signature: receiver.signatureOf(each.method) });
+    const renewed = (each: Message): Message => ({
+      ...each,
+      signature: adopted(each.signature, receiver.signatureOf(each.method)),
+    });
     if (sent.refused.has(message.id)) {
       sent.discard(message.id);
-      scheduleRunner.send(adopted(message));
-    } else scheduleRunner.restart(sent.resend(sent.rewrite(message, adopted)));
+      scheduleRunner.send(renewed(message));
+    } else scheduleRunner.restart(sent.resend(sent.rewrite(message, renewed)));
   }
   return true;
 }

@@ -10,6 +10,9 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { outlineOfMigrations, outlineText } from "../../classes/outline.ts";
 import type { Delivery } from "../../classes/receiver.ts";
+import { admit } from "../../classes/releases/admission.ts";
+import { serverEntryOf } from "../../classes/releases/layout.ts";
+import { oldShapesIn } from "../../classes/releases/old-shapes.ts";
 import { mayBeForgotten } from "../../classes/releases/pruning.ts";
 import {
   buildEntryOf,
@@ -29,6 +32,7 @@ import {
   tooEarly,
 } from "../../classes/releases/release.ts";
 import { setStoredVersion, storedVersion } from "../../classes/releases/stored-version.ts";
+import { tablesIn } from "../../classes/table.ts";
 import { isVisit } from "../../classes/visit-calls.ts";
 import { droppedInputs, entriesOf, hasMethod, ignoredIn } from "../../classes/releases/dropped-inputs.ts";
 import { releaseIn } from "../../classes/releases/signature.ts";
@@ -41,7 +45,9 @@ import { threw } from "../network/answers.ts";
 import type { Backend } from "../base/backend.ts";
 import { NO_ARGUMENTS } from "../timers/table.ts";
 import { inputsOf } from "../network/view-wire.ts";
+import { Inventory } from "../caller/inventory.ts";
 import { Placement } from "./placement.ts";
+import { storedObject } from "./stored-object.ts";
 import type { QueueOwner, TaskQueue } from "./task-queue.ts";
 import type { CallTask, TimerTask } from "./tasks.ts";
 
@@ -113,7 +119,7 @@ export class Deploys {
   readonly #report: (error: unknown) => void;
   readonly #prefersToStay: Activity["prefersToStay"];
   readonly #publisher: Publisher;
-  readonly #entries: readonly string[];
+  #entries: readonly string[];
   readonly #survey = sharedRead(() => Promise.all([this.#serversUp(), published(this.#backend)]));
   readonly #callable: ReadonlySet<string>;
   /** By method. They may be costly, so they are not run twice. */
@@ -122,6 +128,7 @@ export class Deploys {
   /** The needs that a recent search has found this server to meet. */
   #harmless = { keys: new Set<string>(), until: -Infinity };
   #hasRecordedVersion = false;
+  #reshaped = 0;
 
   constructor(backend: Backend, { isStreaming, prefersToStay }: Activity, report: (error: unknown) => void) {
     this.#backend = backend;
@@ -155,6 +162,24 @@ export class Deploys {
     this.#publisher.stop();
   }
 
+  /** Rejects if this build would lose stored data. The server has then published nothing. */
+  async admit(): Promise<void> {
+    const backend = this.#backend;
+    const { caller, names, definition } = backend;
+    const inventory = new Inventory(caller, names);
+    const layout = await admit({
+      caller,
+      names,
+      definition,
+      time: () => backend.time(),
+      servers: async () => (await this.#serversUp()).map(({ entries }) => entries),
+      objects: () => inventory.existing(""),
+      stored: (name) => storedObject(backend, inventory, name),
+    });
+    this.#reshaped = layout?.reshaped ?? 0;
+    if (layout !== undefined) this.#entries = [...this.#entries, serverEntryOf(layout)];
+  }
+
   /** Publishes the methods of a server that has joined the directory, and removes those of servers that left. */
   async announce(): Promise<void> {
     const { server, definition, directory, caller, secret } = this.#backend;
@@ -180,6 +205,7 @@ export class Deploys {
    */
   delays(task: CallTask | TimerTask, object: MovableObject): boolean {
     if (!this.#searches.has(task)) {
+      task.verdict ??= this.#oldShapesIn(task, object);
       const needs = this.#needsOf(task, object.name);
       if (needs === null) return false;
       void this.#delay(task, object, needs);
@@ -222,6 +248,15 @@ export class Deploys {
   readonly #reportUnlessTransient = (error: unknown): void => {
     if (!isTransient(error)) this.#report(error);
   };
+
+  #oldShapesIn(task: CallTask | TimerTask, { loaded }: MovableObject): KvorumError | null {
+    const { definition } = this.#backend;
+    const { method, signature } = task.kind === "timer" ? task.timer : task.request;
+    if (definition.version === 1 || signature === definition.signatures.get(method)?.text) return null;
+    if (task.kind === "call" && (task.key?.value || task.request.kind === "views")) return null;
+    const work = { method, args: argumentsOf(task), signature };
+    return oldShapesIn(definition, work, this.#reshaped, tablesIn(loaded!.state.graph));
+  }
 
   /** Null if the task may run here without asking the cluster, as nearly all do. */
   #needsOf(task: CallTask | TimerTask, object: string): Needs | null {

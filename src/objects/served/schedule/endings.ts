@@ -2,6 +2,7 @@
  * Stores the start and the end of background work together with its ending: a timer that is set with the work, and
  * becomes due in the commit that removes the work (../background/SPEC.md, BG8).
  */
+import { adopted } from "../../classes/releases/signature.ts";
 import type { Backend } from "../base/backend.ts";
 import { type EndedWork, NEVER, type Timer, timerOfEnding } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
@@ -86,7 +87,9 @@ export function endingOf(
   const method = definition.endings.get(work.method) ?? stored?.method;
   if (method === undefined || lacksEnding(host, work.method)) return undefined;
   const signature =
-    method === stored?.method ? stored.signature : work.signature && definition.signatures.get(method)?.text;
+    method === stored?.method
+      ? stored.signature
+      : work.signature && adopted(work.signature, definition.signatures.get(method)?.text);
   const ended = { id, method: work.method, outcome, error: error?.slice(0, MAX_ERROR_LENGTH) };
   const ending: Timer["ending"] = { ended, caller, onBehalfOf, startedAt };
   return { name, id: uniqueId(host.caller.driver), at, failures: 0, method, args, signature, ending };

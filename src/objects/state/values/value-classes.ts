@@ -21,6 +21,10 @@ export class ValueClasses {
     }
   }
 
+  get names(): Iterable<string> {
+    return this.#prototypes.keys();
+  }
+
   get prototypes(): Iterable<object> {
     return this.#names.keys();
   }
