@@ -82,7 +82,7 @@ export interface ClassOptions<T> {
    * A step for each version from 2 on, or null if that version changes no field. Step 3 gets the fields of version 2,
    * and returns those of version 3, or changes `old` and returns nothing. An object passes once through each step that
    * it lacks, and is refused if one is missing. Fields that it lacks after the last step get their initial values.
-   * Keep the steps for as long as backups hold their versions. Default: keeps all fields.
+   * Keep the steps for as long as backups hold their versions. A build that raises `version` without a step does not start.
    */
   readonly migrations?: {
     // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.

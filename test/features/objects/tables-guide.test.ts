@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { context, type Database, queue, served, servedContext, table } from "kvorum-client";
 import { expect, test } from "vitest";
+import { z } from "zod";
 import { extent } from "../../extent.ts";
 import { simulateOperations } from "./operations.testkit.ts";
 import { simulateTakeovers, TURNS } from "./takeovers.testkit.ts";
@@ -70,13 +71,15 @@ class OldSearch {
   }
 }
 
+const messageV1 = z.object({ author: z.string(), text: z.string(), tags: z.array(z.string()) });
 const toV2 = ({ author, ...others }: Message): MessageV2 => ({ ...others, userId: author });
+const schemas = { index: z.tuple([z.string(), messageV1.transform(toV2).optional()]) };
 
 class Search {
   entries = table<MessageV2>({ by: ["tags"], migrations: { 2: toV2 } });
 
-  index(id: string, old?: Message) {
-    this.indexV2(id, old && toV2(old));
+  index(id: string, message?: MessageV2) {
+    this.indexV2(id, message);
   }
   indexV2(id: string, message?: MessageV2) {
     if (message) this.entries.set(id, message);
@@ -109,7 +112,11 @@ const keyspaces = {
 };
 type Db = Database<typeof keyspaces>;
 const second = { ...one, version: 2, migrations: { 2: null } };
-const next = { ...keyspaces, channels: served(NextChannel, second), search: served(Search, second) };
+const next = {
+  ...keyspaces,
+  channels: served(NextChannel, second),
+  search: served(Search, { ...second, schemas }),
+};
 
 const seeds = extent({ gate: 1, soak: 10 });
 const quietly = { onError: () => {} };

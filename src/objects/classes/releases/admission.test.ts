@@ -43,7 +43,10 @@ const keyspacesOf = (names = "price", options: Options = {}) => ({
   boards: replicated(classOf(names.replaceAll("[]", "")), { shards: 1, ...options }),
 });
 
-function play(kind: string, story: (scene: ReturnType<typeof sceneOf>, sim: Sim) => Promise<void>): Promise<void> {
+function play(
+  kind: string,
+  story: (scene: ReturnType<typeof sceneOf>, sim: Sim) => Promise<void>,
+): Promise<void> {
   return simulate({ keyspaces: keyspacesOf(), nodes: 1, seed: 1, faults: [], timeLimit: 3_600_000 }, (sim) =>
     story(sceneOf(sim, kind), sim),
   );
@@ -83,95 +86,86 @@ const second = (step: NonNullable<Options["migrations"]>[2]): Options => ({
 });
 
 describe.each(["served", "replicated"])("a %s class", (kind) => {
-  test("does not start with a renamed field, however often it tries, until a step carries the value", () => play(kind, async (scene, sim) => {
-    const { start, run, entries } = scene;
-    await run("price name");
-    await sim.sleep(1_200_000);
-    const before = await entries();
-    for (const _ of [1, 2]) await expect(start("cents name")).rejects.toThrow(RENAME);
-    await expect(start("cents name", { version: 2 })).rejects.toThrow(/drops price.*\{ 2: /);
-    await expect(start("cents name", second(null))).rejects.toThrow(/drops price.*\{ 2: /);
-    await expect(
-      start(
-        "cents name",
-        second((old) => ({ ...old })),
-      ),
-    ).rejects.toThrow(/steps leave price.*no value to cents/);
-    await expect(start("cents title", second(toCents))).rejects.toThrow(
-      /steps leave name.*no value to title/,
-    );
-    await expect(start("price name", { version: 2 })).rejects.toThrow("has no step 2");
-    await expect(start("price name", { version: 3, migrations: { 3: null } })).rejects.toThrow(
-      "has no step 2",
-    );
-    expect(await entries()).toEqual(before);
-    expect(await (await start("cents name", second(toCents))).call.get("cents")).toBe(2500);
-  }));
+  test("does not start with a renamed field, however often it tries, until a step carries the value", () =>
+    play(kind, async (scene, sim) => {
+      const { start, run, entries } = scene;
+      await run("price name");
+      await sim.sleep(1_200_000);
+      const before = await entries();
+      for (const _ of [1, 2]) await expect(start("cents name")).rejects.toThrow(RENAME);
+      await expect(start("cents name", { version: 2 })).rejects.toThrow(/drops price.*\{ 2: /);
+      await expect(start("cents name", second(null))).rejects.toThrow(/drops price.*\{ 2: /);
+      await expect(
+        start(
+          "cents name",
+          second((old) => ({ ...old })),
+        ),
+      ).rejects.toThrow(/steps leave price.*no value to cents/);
+      await expect(start("cents title", second(toCents))).rejects.toThrow(
+        /steps leave name.*no value to title/,
+      );
+      await expect(start("price name", { version: 2 })).rejects.toThrow("has no step 2");
+      await expect(start("price name", { version: 3, migrations: { 3: null } })).rejects.toThrow(
+        "has no step 2",
+      );
+      expect(await entries()).toEqual(before);
+      expect(await (await start("cents name", second(toCents))).call.get("cents")).toBe(2500);
+    }));
 
-  test("starts with a step that leaves an unrelated field out", () => play(kind, async ({ start, run }) => {
-    await run("price");
-    const { call } = await start(
-      "note",
-      second((old) => void delete old.price),
-    );
-    expect(await call.get("note")).toBe(0);
-  }));
+  test("starts with a step that leaves an unrelated field out", () =>
+    play(kind, async ({ start, run }) => {
+      await run("price");
+      const { call } = await start(
+        "note",
+        second((old) => void delete old.price),
+      );
+      expect(await call.get("note")).toBe(0);
+    }));
 
-  it("drops in one deploy, adds in the next, and rolls back over both much later", async ({
-    start,
-    run,
-  }, sim) => {
-    for (const names of ["a price", "a"]) await run(names);
-    const last = await start("a cents");
-    await sim.sleep(700_000);
-    await last.stop();
-    expect(await (await start("a price")).call.get("price")).toBe(2500);
-  }));
+  test("drops in one deploy, adds in the next, and rolls back over both much later", () =>
+    play(kind, async ({ start, run }, sim) => {
+      for (const names of ["a price", "a"]) await run(names);
+      const last = await start("a cents");
+      await sim.sleep(700_000);
+      await last.stop();
+      expect(await (await start("a price")).call.get("price")).toBe(2500);
+    }));
 
-  it("adds another field after a rollback, but does not rename the one that it has added", async ({
-    start,
-    run,
-  }) => {
-    for (const names of ["a", "a x", "a", "a y"]) await run(names);
-    await expect(start("a z")).rejects.toThrow("drops y,");
-  }));
+  test("adds another field after a rollback, but does not rename the one that it has added", () =>
+    play(kind, async ({ start, run }) => {
+      for (const names of ["a", "a x", "a", "a y"]) await run(names);
+      await expect(start("a z")).rejects.toThrow("drops y,");
+    }));
 
-  it("renames freely without objects, and admits one of two builds that start at once", async ({
-    start,
-    run,
-  }) => {
-    for (const names of ["one", "two"]) await (await start(names)).stop();
-    await run("a");
-    const outcomes = await Promise.allSettled([start("a x"), start("a y")]);
-    expect(outcomes.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
-  }));
+  test("renames freely without objects, and admits one of two builds that start at once", () =>
+    play(kind, async ({ start, run }) => {
+      for (const names of ["one", "two"]) await (await start(names)).stop();
+      await run("a");
+      const outcomes = await Promise.allSettled([start("a x"), start("a y")]);
+      expect(outcomes.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
+    }));
 
-  it("counts optional fields and entries of classes, but no field that becomes transient", async ({
-    start,
-    run,
-  }) => {
-    class Money {
-      cents = 0;
-    }
-    await run("a cache winner?", { classes: { Money } });
-    await expect(start("a cache champion?", { classes: { Money } })).rejects.toThrow("drops winner,");
-    await expect(start("a cache winner?", { classes: { Price: Money } })).rejects.toThrow(
-      "classes drops Money",
-    );
-    await run("a b cache winner?", { transient: ["cache"], classes: { Money, Price: Money } });
-  }));
+  test("counts optional fields and entries of classes, but no field that becomes transient", () =>
+    play(kind, async ({ start, run }) => {
+      class Money {
+        cents = 0;
+      }
+      await run("a cache winner?", { classes: { Money } });
+      await expect(start("a cache champion?", { classes: { Money } })).rejects.toThrow("drops winner,");
+      await expect(start("a cache winner?", { classes: { Price: Money } })).rejects.toThrow(
+        "classes drops Money",
+      );
+      await run("a b cache winner?", { transient: ["cache"], classes: { Money, Price: Money } });
+    }));
 
-  it("is compared with the objects where nothing is recorded, as after an import", async ({
-    start,
-    run,
-    forget,
-  }) => {
-    await run("old", {}, "asleep");
-    for (const names of ["old price", "price"]) await run(names);
-    await forget("");
-    await expect(start("cents")).rejects.toThrow(/drops .*price.* adds cents/);
-    await run("price");
-  }));
+  test("is compared with the objects where nothing is recorded, as after an import", () =>
+    play(kind, async ({ start, run, forget }) => {
+      await run("old", {}, "asleep");
+      for (const names of ["old price", "price"]) await run(names);
+      await forget("");
+      await expect(start("cents")).rejects.toThrow(/drops .*price.* adds cents/);
+      await run("price");
+    }));
 });
 
 test("a server is compared with what Kvorum 1.4.0 has published, and a renamed table is refused", () =>

@@ -181,7 +181,7 @@ class Build {
     let count = 0;
     for await (const [name, stored] of this.#sample()) {
       if (stored && stored.version < definition.version) {
-        const result = await attempt(() => {
+        const result = await attempt(async () => {
           const onReshaped = (): void => void (this.layout.reshaped = definition.version);
           const steps = stepsFor(name, definition.migrations, stored.version, definition.version, onReshaped);
           const tables = new Map(stored.tables.map((each) => [each, table()]));
