@@ -87,7 +87,14 @@ const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
 const connected = (version = 1) =>
   connect(cluster.url, {
-    keyspaces: { channels: served(Channel, { shards: 1, version, readOnly: ["latest"] }) },
+    keyspaces: {
+      channels: served(Channel, {
+        shards: 1,
+        version,
+        migrations: version > 1 ? { 2: null } : {},
+        readOnly: ["latest"],
+      }),
+    },
     ensure: true,
   });
 let db = await connected();

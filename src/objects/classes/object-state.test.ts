@@ -2,7 +2,6 @@ import assert from "node:assert";
 import { inspect } from "node:util";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { expectOutput } from "../../../test/output.ts";
 import { InvalidValueError } from "../../client/errors.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { callContext } from "../state/calls/call-context.ts";
@@ -501,7 +500,6 @@ describe("versions", () => {
   });
 
   test("older code and a bad migration are refused", () => {
-    expectOutput(/"box" goes from version 1 to 2 with nothing to migrate count, list/);
     const newer = next({ version: 2 }).migrated().snapshot();
     expect(() => ObjectState.restore(define(), "box", newer)).toThrow("has version 2 of its class");
     const migrating = (step: () => Anything) => () =>

@@ -7,6 +7,11 @@ import { gateway } from "../../entries/gateway.ts";
 import { STREAM_WINDOW } from "../protocol/messages.ts";
 import { Board, KINDS, progress, scene, schemas } from "./scene.testkit.ts";
 
+const versioned = (version: number) => ({
+  version,
+  migrations: Object.fromEntries(Array.from({ length: version - 1 }, (_, at) => [at + 2, null])),
+});
+
 test.each(KINDS)(
   "%s: calls sent through two gateways run once and in order, however long allow takes",
   (kind) => {
@@ -207,7 +212,14 @@ test("draining refuses new pages, disconnects idle ones, and waits for streams u
 
 test("a gateway whose class is outdated disconnects the page, which repeats its calls at one with the new class", () =>
   scene({}, async ({ sim, process }) => {
-    const keyspaces = { replicated: replicated(Board, { version: 2, schemas, previous: replicated(Board) }) };
+    const keyspaces = {
+      replicated: replicated(Board, {
+        version: 2,
+        migrations: { 2: null },
+        schemas,
+        previous: replicated(Board),
+      }),
+    };
     const objects = { replicated: { expose: ["say"], allow: () => true, view: "view" } } as const;
     const next = sim.spawn(
       "new",
@@ -237,7 +249,7 @@ test("after a canary of a replicated class is withdrawn, only the objects that i
           statuses[version] = () => app.status;
           return app;
         },
-        { keyspaces: { replicated: replicated(Board, { version, schemas }) } },
+        { keyspaces: { replicated: replicated(Board, { ...versioned(version), schemas }) } },
       );
     const [old, canary] = [start(1), start(2)];
     await Promise.all([old.ready(), canary.ready()]);
@@ -269,7 +281,7 @@ test("after a canary of a replicated class is withdrawn, only the objects that i
 test("after a canary of a served class is withdrawn, a page keeps its other views", () =>
   scene({}, async ({ sim }) => {
     const declared = (version: number) => ({
-      keyspaces: { halls: served(Board, { version, schemas, shards: 1 }) },
+      keyspaces: { halls: served(Board, { ...versioned(version), schemas, shards: 1 }) },
       ensure: true,
     });
     const objects = { halls: { expose: ["say"], allow: () => true, view: "view" } } as const;
@@ -300,7 +312,9 @@ test("after a canary of a served class is withdrawn, a page keeps its other view
 test("calls wait, in order, for a gateway of the version that a replicated object has got", () =>
   scene({}, async ({ sim }) => {
     const objects = { replicated: { expose: ["say"], allow: () => true } } as const;
-    const keyspacesOf = (version: number) => ({ replicated: replicated(Board, { version, schemas }) });
+    const keyspacesOf = (version: number) => ({
+      replicated: replicated(Board, { ...versioned(version), schemas }),
+    });
     const start = (version: number, delay: number) =>
       sim.spawn(
         `version ${version}`,

@@ -106,13 +106,13 @@ test("a repair goes back only as far as the program has the classes", () =>
       tapeWith(() => ""),
       2,
     );
-    const tapes = replicated(Tape, { version: 2 });
+    const tapes = replicated(Tape, { version: 2, migrations: { 2: null } });
     const { copy, db, errors } = await scene.process(tapes);
     await copy.call.add("y");
     await scene.sleep(3000);
     expect(await db.tapes.repair("a")).toEqual({ firstCall: 4 });
     expect([(await copy.sync()).items.join(""), errors]).toEqual(["xxy", []]);
-    const withOld = replicated(Tape, { version: 2, previous: tapeWith(() => "") });
+    const withOld = replicated(Tape, { version: 2, migrations: { 2: null }, previous: tapeWith(() => "") });
     expect(await (await scene.process(withOld)).db.tapes.repair("a")).toEqual({ firstCall: 1 });
   }));
 

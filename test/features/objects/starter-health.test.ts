@@ -45,7 +45,9 @@ test("after a withdrawn canary, the starter fails only its deploy check, and bot
       this.tries++;
     }
   }
-  const db = await node.connect({ keyspaces: { polls: served(Canary, { version: 2 }) } });
+  const db = await node.connect({
+    keyspaces: { polls: served(Canary, { version: 2, migrations: { 2: null } }) },
+  });
   const canary = await db.polls.serve();
   await db.polls.get("a").call.touch();
   await canary.drain();

@@ -125,8 +125,12 @@ class Build {
   async check(before: readonly Layout[]): Promise<void> {
     const found = before.length > 0 ? undefined : await this.#layoutOfObjects();
     const distinct = new Map((found ? [found] : before).map((each) => [JSON.stringify(each), each]));
+    // Steps that lead to the versions before may have been deleted.
+    const highest = Math.max(...before.map(({ version }) => version));
     for (const earlier of distinct.values()) {
-      const problem = (await this.#lossAfter(earlier)) ?? (found ? undefined : this.#lackOfSteps(earlier));
+      const problem =
+        (await this.#lossAfter(earlier)) ??
+        (earlier.version === highest ? this.#lackOfSteps(earlier) : undefined);
       if (problem === undefined || (await firstObject(this.#site)) === undefined) continue;
       const { definition, names } = this.#site;
       const reset = isDevelopment()

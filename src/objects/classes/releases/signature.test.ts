@@ -420,7 +420,7 @@ describe("a gateway with a newer class", () => {
       await scene.serve(OLD);
       const shows = await watch(
         scene,
-        served(Titled, { shards: 1, version }),
+        served(Titled, { shards: 1, version, migrations: version > 1 ? { 2: null } : {} }),
         ({ title, lines }) => `${title} ${lines.length}`,
       );
       await shows("untitled 0");

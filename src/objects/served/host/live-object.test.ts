@@ -222,7 +222,9 @@ test(
     const old = await serve();
     await db.rooms.get("room").call.say("a");
     await old.value!.drain();
-    const { rooms } = await connect({ keyspaces: { rooms: served(Room, { version: 2 }) } });
+    const { rooms } = await connect({
+      keyspaces: { rooms: served(Room, { version: 2, migrations: { 2: null } }) },
+    });
     await rooms.serve();
     expect(await rooms.upgrade()).toMatchObject({ upgraded: 1 });
     const load = vi.spyOn(LoadedState, "of");

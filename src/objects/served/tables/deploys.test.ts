@@ -68,9 +68,9 @@ describe("a deploy", () => {
         );
         await deploy(blogWith(indexed));
         await expect(read((posts) => posts.count())).rejects.toThrow("Raise the version");
-        await deploy(blogWith(indexed), { version: 2 });
+        await deploy(blogWith(indexed), { version: 2, migrations: { 2: null } });
         await write((posts) => posts.add({ author: "u1", text: "new" }));
-        await deploy(blogWith(indexed), { version: 2 });
+        await deploy(blogWith(indexed), { version: 2, migrations: { 2: null } });
         expect(
           await read(async (posts) => [await posts.count(), textsOf(await posts.by("author", "u1").last(2))]),
         ).toEqual([1_501, ["1498", "new"]]);
@@ -109,7 +109,10 @@ describe("a deploy", () => {
     play(async ({ write, read, deploy }) => {
       await write(fill(3));
       for (const version of [2, 3, 4]) {
-        await deploy(blogWith(version < 4 ? () => [] : indexed), { version });
+        await deploy(blogWith(version < 4 ? () => [] : indexed), {
+          version,
+          migrations: { [version]: null },
+        });
         await write(() => null);
       }
       expect(await read((posts) => posts.count())).toBe(3);

@@ -77,6 +77,8 @@ test.each<[RegExp, Steps | null, Steps]>([
     await write(fill(1));
     const args = [scripts.push((_, self) => (self.note += "rang")) - 1];
     await write(() => servedContext().timers.set("bell", { after: 5_000, method: "write", args }));
+    // The object sleeps through this build, after which its steps are changed.
+    await deploy(blogWith(indexed), { version: 3, migrations: { 2: null, 3: null } });
     await deploy(blogOf({ migrations: ofTable }), { version: 3, ...(migrations && { migrations }) });
     for (const call of [read, write]) await expect(call(both)).rejects.toThrow(problem);
     await sleep(10_000);
@@ -161,38 +163,6 @@ test(
   }),
 );
 
-test(
-  "a field that a raised version leaves behind is reported, and a later step can carry it over",
-  play(
-    async ({ write, deploy, errors }) => {
-      await write((_, self) => (self.note = "stored"));
-      await deploy(Scripted, { version: 2 });
-      await write(() => null);
-      await deploy(Scripted, { version: 3, migrations: { 3: ({ posts }) => ({ note: posts }) } });
-      expect(await write((_, self) => self.note)).toBe("kept");
-      expect(errors.map(String)).toEqual([
-        expect.stringMatching(/"blog" .* 1 to 2 with nothing to migrate posts,/),
-      ]);
-    },
-    () => "kept",
-  ),
-);
-
-test(
-  "an optional field is reported only if the class shows that it lacks it",
-  play(async ({ write, deploy, errors }) => {
-    await write((_, self) => Reflect.set(self, "editor", "ada"));
-    await deploy(Scripted, { version: 2 });
-    await write(() => null);
-    await deploy(
-      blogWith(() => undefined),
-      { version: 3 },
-    );
-    await write(() => null);
-    expect(errors.map(String)).toEqual([expect.stringContaining("2 to 3 with nothing to migrate editor,")]);
-  }),
-);
-
 test("a replicated object is refused until it has all its steps", () => {
   class Pad {
     note = "";
@@ -206,7 +176,7 @@ test("a replicated object is refused until it has all its steps", () => {
       (await connect({ keyspaces: keyspacesOf({ version: 3, migrations }) })).pads.open("pad");
     const old = await db.pads.open("pad");
     await old.call.add("a");
-    await expect(open({ 3: note })).rejects.toThrow(/"pad" has version 1.* lack step 2/);
+    await expect(open({ 3: note })).rejects.toThrow("has no step 2");
     expect(await old.call.add("b")).toBe("ab");
     await old.close();
     expect(await (await open({ 2: note, 3: note })).call.add("c")).toBe("ab12c");

@@ -113,7 +113,16 @@ function keyspacesOf(version: number, options: Options) {
     }
   }
   const schemas = { note: z.tuple([z.string()]) };
-  return { shops: served(Shop, { shards: 1, version, readOnly: ["find", "priceOf", "cheapest"], schemas }) };
+  const migrations = Object.fromEntries(Array.from({ length: version - 1 }, (_, at) => [at + 2, null]));
+  return {
+    shops: served(Shop, {
+      shards: 1,
+      version,
+      migrations,
+      readOnly: ["find", "priceOf", "cheapest"],
+      schemas,
+    }),
+  };
 }
 
 async function sceneOf(sim: Simulation<ReturnType<typeof keyspacesOf>>) {

@@ -204,7 +204,9 @@ test("a table that a version lacks keeps its trigger for its return, and is free
     class Bare {
       total = 0;
     }
-    const bare = await connect({ keyspaces: { stocks: served(Bare, { shards: 1, version: 2 }) } });
+    const bare = await connect({
+      keyspaces: { stocks: served(Bare, { shards: 1, version: 2, migrations: { 2: null } }) },
+    });
     const second = await bare.stocks.serve();
     await bare.stocks.upgrade();
     await bare.stocks.delete("erased");

@@ -348,7 +348,7 @@ test(
     await deploy({});
     await run(({ rows }) => rows.clear());
     expect(await upgrade()).toEqual([]);
-    await deploy({}, { version: 2 });
+    await deploy({}, { version: 2, migrations: { 2: null } });
     expect(await upgrade()).toEqual([]);
     await sleep(3_000);
     expect(await fields()).toBeLessThan(15);

@@ -56,7 +56,7 @@ export function replicatedDeploys(options: SimulationOptions): ObjectWorkload<Ke
   const common = { ...(checkedChoice(options) as { readonly replication: "raft" }), snapshotEvery: 20 };
   const releases = [
     ...[First, Second, Third].map((Class) => replicated(Class, common)),
-    replicated(Third, { ...common, version: 2 }),
+    replicated(Third, { ...common, version: 2, migrations: { 2: null } }),
   ].map((sim) => ({ sim }) as unknown as Keyspaces);
   return {
     client: { keyspaces: releases.at(-1)! },
