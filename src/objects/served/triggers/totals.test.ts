@@ -65,7 +65,7 @@ const keyspacesOf = (declared: TableOptions<Row>, version = 1) => ({
     class extends Stock {
       override rows = table(declared);
     },
-    { shards: 1, version },
+    { shards: 1, version, migrations: version > 1 ? { [version]: null } : {} },
   ),
   tally: counter(),
 });

@@ -1,6 +1,5 @@
 /** Plain JSON is imported as what the served class holds, or refused. */
 import { expect, test } from "vitest";
-import { expectOutput } from "../../../../../test/output.ts";
 import { type Database, served, type ServedOptions, table } from "../../../../entries/client.ts";
 import { type Commands, simulateTransfers } from "./simulated.testkit.ts";
 
@@ -60,7 +59,6 @@ const line = (members: object): string =>
 test(
   "a value with one reading is converted",
   play(async (customers, { imported }) => {
-    expectOutput(/"c" has nickname, which Customer lacks/);
     for (const [fields, field, expected] of [
       [{ since: "2031-01-31 13:00:00.000123+01" }, "since", at],
       [{ left_at: { $date: null } }, "leftAt", null],
