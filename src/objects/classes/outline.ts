@@ -1,4 +1,4 @@
-/** What a server publishes of its class, so that an import can check a file without the code. */
+/** What a server publishes of its class, so that an import can check a file, and the next build itself, without the code. */
 import type { ClassOutline, TableOutline } from "../../api/objects/published.ts";
 import { addToShape, type Shape } from "../../api/objects/shape.ts";
 import { KvorumError } from "../../core/errors.ts";
@@ -7,11 +7,33 @@ import { earliestVersion, type Migrations } from "../state/steps.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import type { ValueClasses } from "../state/values/value-classes.ts";
 import { encodeResult } from "./encoding.ts";
-import type { TableDeclaration } from "./table.ts";
+import { type TableDeclaration, tablesIn } from "./table.ts";
 
 /** Each server reads the outlines of its keyspace once a minute. */
 const MAX_OUTLINE_BYTES = 16 * 1024;
 const MAX_INITIAL_BYTES = 256 * 1024;
+
+/** The members of a class, as its constructor makes them. */
+export interface Declared {
+  readonly fields: readonly string[];
+  /** Objects need not have these fields, nor any table. */
+  readonly unset: readonly string[];
+  readonly tables: readonly string[];
+  /** Includes the tables. */
+  readonly transient: readonly string[];
+  readonly tablesHaveSteps: boolean;
+}
+
+export function declaredIn(initial: Initial): Declared {
+  const tables = tablesIn(initial);
+  return {
+    fields: [...initial.fields.keys()],
+    unset: initial.unset,
+    tables: [...tables.keys()],
+    transient: [...initial.transient.keys()],
+    tablesHaveSteps: [...tables.values()].some(({ migrations }) => migrations !== undefined),
+  };
+}
 
 function functionsOf(Class: { readonly prototype?: object }): string[] {
   if (Class.prototype === undefined) return [];

@@ -2,7 +2,7 @@
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { timelessContext } from "../../state/calls/call-context.ts";
-import { construct, type Initial } from "../../state/construct.ts";
+import { construct } from "../../state/construct.ts";
 import { isDevelopment } from "../../state/determinism/guard.ts";
 import { refusal } from "../../state/errors.ts";
 import type { Graph } from "../../state/graph.ts";
@@ -10,35 +10,14 @@ import { migrate } from "../../state/migration.ts";
 import { inSlices } from "../../state/slices.ts";
 import { mayReshape, stepsFor } from "../../state/steps.ts";
 import type { Definition } from "../definition.ts";
-import { table, tablesIn } from "../table.ts";
+import { type Declared, declaredIn } from "../outline.ts";
+import { table } from "../table.ts";
 import { type Layout, LayoutHistory } from "./layout.ts";
 import { type Keyspace, published } from "./published.ts";
 
 /** So many objects are read where they have to tell, and up to the maximum while they speak against the build. */
 const SAMPLE = 20;
 const MAX_SAMPLE = 500;
-
-/** The members of a class, as its constructor makes them. */
-export interface Declared {
-  readonly fields: readonly string[];
-  /** Objects need not have these fields, nor any table. */
-  readonly unset: readonly string[];
-  readonly tables: readonly string[];
-  /** Includes the tables. */
-  readonly transient: readonly string[];
-  readonly tablesHaveSteps: boolean;
-}
-
-export function declaredIn(initial: Initial): Declared {
-  const tables = tablesIn(initial);
-  return {
-    fields: [...initial.fields.keys()],
-    unset: initial.unset,
-    tables: [...tables.keys()],
-    transient: [...initial.transient.keys()],
-    tablesHaveSteps: [...tables.values()].some(({ migrations }) => migrations !== undefined),
-  };
-}
 
 export interface StoredObject {
   readonly version: number;

@@ -65,7 +65,7 @@ const keyspacesOf = (declared: TableOptions<Row>, version = 1) => ({
     class extends Stock {
       override rows = table(declared);
     },
-    { shards: 1, version, migrations: version > 1 ? { [version]: null } : {} },
+    { shards: 1, version, ...(version > 1 && !declared.migrations && { migrations: { [version]: null } }) },
   ),
   tally: counter(),
 });
