@@ -10,9 +10,13 @@ import type { Exposed } from "./exposed.ts";
 import { forbidden, shownFailure } from "./failures.ts";
 import type { Session } from "./session.ts";
 
-const COVERS_MS = 1_000;
-/** While data flows, the next question is asked this much before the lapse, plus twice what the last one took. */
-const MIN_LEAD_MS = 100;
+const COVERS_MS = 1_100;
+/** While data flows, the next question is asked a little before the lapse. */
+const ASK_AFTER_MS = 1_000;
+/** Or up to so much earlier, since the viewers of one object would otherwise all ask in the same turn. */
+const SPREAD_MS = 150;
+/** A yes then covers this long. Asking earlier instead would add questions just when load makes `allow` slow. */
+const COVERS_WHILE_ASKING_MS = 1_500;
 const RETRY_MS = 1_000;
 export const STALLED_MS = 2_000;
 const MAX_HELD_BYTES = 256 * 1024;
@@ -41,7 +45,8 @@ export class Permit {
   readonly #holder: PermitHolder;
   /** When the question of the last yes was asked. */
   #askedAt: Millis = -Infinity;
-  #lead: Millis = MIN_LEAD_MS;
+  #coversUntil: Millis = -Infinity;
+  #askAgainAt: Millis = -Infinity;
   #answer: Promise<void> | null = null;
   /** Set while `renew` waits for its answer, or pauses after a failure. */
   #timer: TimerHandle | null = null;
@@ -68,8 +73,8 @@ export class Permit {
   /** Whether data that the gateway had at this time may be sent. Asks if that is not so, or soon will not be. */
   covers(at: Millis): boolean {
     if (this.#exposed.allowMethod !== undefined) return true;
-    if (at - this.#askedAt > COVERS_MS - this.#lead) this.renew();
-    return at - this.#askedAt <= COVERS_MS;
+    if (at >= this.#askAgainAt) this.renew();
+    return at <= this.#coversUntil;
   }
 
   /** Runs the step once the present time is covered, after all earlier ones. */
@@ -91,7 +96,7 @@ export class Permit {
   clear(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    this.#askedAt = -Infinity;
+    this.#askedAt = this.#coversUntil = this.#askAgainAt = -Infinity;
     this.#held = [];
     this.#heldBytes = 0;
   }
@@ -99,23 +104,31 @@ export class Permit {
   /** Returns null if `allow` has agreed at once, so that such a function holds nothing back. */
   #ask(): Promise<void> | null {
     if (this.#answer !== null) return this.#answer;
-    const { clock } = this.#session.core;
+    const { clock, driver } = this.#session.core;
     const { name, method, view } = this.#question;
     const askedAt = clock.now();
     const adopt = (verdict: unknown): void => {
       if (verdict !== true) throw forbidden();
       this.#askedAt = askedAt;
-      this.#lead = MIN_LEAD_MS + 2 * (clock.now() - askedAt);
+      this.#coversUntil = askedAt + COVERS_MS;
+      this.#askAgainAt = askedAt + ASK_AFTER_MS - SPREAD_MS * driver.random.next();
       this.isStalled = false;
     };
     try {
       const verdict = this.#session.askAllow(this.#exposed, name, method, view);
-      if (isThenable(verdict))
-        return (this.#answer = Promise.resolve(verdict)
-          .then(adopt)
-          .finally(() => (this.#answer = null)));
-      adopt(verdict);
-      return null;
+      if (!isThenable(verdict)) {
+        adopt(verdict);
+        return null;
+      }
+      if (askedAt <= this.#coversUntil) this.#coversUntil = this.#askedAt + COVERS_WHILE_ASKING_MS;
+      const settle = async (): Promise<void> => {
+        try {
+          adopt(await verdict);
+        } finally {
+          this.#answer = null;
+        }
+      };
+      return (this.#answer = settle());
     } catch (error) {
       return Promise.reject(error);
     }
@@ -129,7 +142,7 @@ export class Permit {
     };
     const timer = (this.#timer = core.clock.setTimer(STALLED_MS, stall));
     try {
-      await answer.finally(() => timer.cancel());
+      await answer;
     } catch (error) {
       if (this.#timer !== timer) return;
       if (shownFailure(error) !== null) {
@@ -139,6 +152,8 @@ export class Permit {
       core.reportAllow(this.#exposed, error);
       this.#timer = core.clock.setTimer(RETRY_MS, () => link.guard(() => this.#release()));
       return stall();
+    } finally {
+      timer.cancel();
     }
     if (this.#timer === timer) this.#release();
   }

@@ -384,7 +384,7 @@ test.each(Object.keys(FLOWS).flatMap((flow) => [0, 20, 1_500, 4_000].map((takes)
       await repeat(10_000, send);
       const newest = Math.max(...timesIn(scene[receiver].frames));
       expect(newest).toBeGreaterThan(takes < 1_000 ? ended - 200 : flow === "stream" ? 0 : began);
-      expect(newest).toBeLessThanOrEqual(ended + 1_000);
+      expect(newest).toBeLessThanOrEqual(ended + Math.min(1_100 + takes, 1_500));
       expect(rule.mostUnderWay).toBeLessThanOrEqual(1);
     }),
 );
@@ -414,7 +414,7 @@ test("a list gets no further rows after its right has ended, and gets them once 
     await repeat(500, post);
     const list = await open(ada.page.channels.get("c", "history"));
     rule.allows = false;
-    await sim.sleep(1_001);
+    await sim.sleep(1_101);
     const { length } = timesIn(ada.frames);
     list.loadMore();
     await sim.sleep(500);
@@ -440,7 +440,7 @@ test("a stream that yields nothing is stopped when its right ends", () =>
     expect(runningStreams).toBe(running - 1);
   }));
 
-test("a busy view never waits for an allow that takes 200 ms, which is asked at most twice a second", () =>
+test("a busy view never waits for an allow that takes 200 ms, which is asked about once a second", () =>
   inChannel(async ({ sim, rule, ada, open, post, repeat }) => {
     rule.takes = 200;
     const view = await open(ada.page.channels.get("c", "latest"));
@@ -451,7 +451,7 @@ test("a busy view never waits for an allow that takes 200 ms, which is asked at 
       await sim.sleep(30);
       expect(timesIn(view.view)[0]).toBeGreaterThanOrEqual(sentAt);
     });
-    expect(rule.asked - asked).toBeLessThanOrEqual(21);
+    expect(rule.asked - asked).toBeLessThanOrEqual(13);
   }));
 
 test.each([{ fails: true }, { takes: Infinity }])(
@@ -463,13 +463,13 @@ test.each([{ fails: true }, { takes: Infinity }])(
       await FLOWS["stream"]!(scene);
       const [emit] = await FLOWS["emit of bob"]!(scene);
       const [began, { asked }] = [Date.now(), Object.assign(rule, fault)];
-      await repeat(3_100, post);
+      await repeat(3_300, post);
       await repeat(20_000, async () => {
         emit();
         await post();
         expect(view.status).toBe("offline");
       });
-      expect(Math.max(...timesIn(ada.frames))).toBeLessThanOrEqual(began + 1_000);
+      expect(Math.max(...timesIn(ada.frames))).toBeLessThanOrEqual(began + 1_500);
       expect(rule.asked - asked).toBeLessThan("fails" in fault ? 2 * 25 : 2 * 4);
       expect(errors).toHaveLength(1);
       Object.assign(rule, { fails: false, takes: 0 });

@@ -114,7 +114,7 @@ export class ViewSubscription implements Viewer {
     this.#owner = owner;
     this.#exposed = exposed;
     this.#permit = new Permit(session, exposed, request, {
-      onChange: () => this.onChange(),
+      onChange: () => void (this.#held && this.onChange()),
       onRefused: (error) => this.#refuse("refused", "Opening", error),
     });
     this.#openedAt = session.core.clock.now();
