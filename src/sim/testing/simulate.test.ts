@@ -12,6 +12,7 @@ import {
   queue,
   register,
   replicated,
+  served,
 } from "../../entries/client.ts";
 import { gateway } from "../../entries/gateway.ts";
 import { type Run, simulate, type Simulation, SimulationError } from "../../entries/testing.ts";
@@ -405,3 +406,23 @@ test.each([
     },
   ),
 );
+
+test("a call has the timeout of a real client, and a server that is starting outlasts it", () => {
+  class Door {
+    isOpen = false;
+  }
+  const declared = { counts: counter({ shards: 1 }), doors: served(Door, { shards: 1 }) };
+  return simulate({ keyspaces: declared, nodes: 1, seed: 1, faults: [] }, async ({ spawn, sleep }) => {
+    let failedAfter = Infinity;
+    const server = spawn("server", async (db) => {
+      server.cutOff();
+      const startedAt = Date.now();
+      db.counts.increment("a").catch(() => (failedAfter = Date.now() - startedAt));
+      return db.doors.serve({ onError: () => undefined });
+    });
+    await sleep(12_000);
+    server.restore();
+    await server.ready();
+    expect(Math.round(failedAfter / 1000)).toBe(5);
+  });
+});

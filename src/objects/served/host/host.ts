@@ -26,6 +26,7 @@ import { PendingMap } from "../../../core/algorithms/pending-map.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
+import { retrying } from "../../classes/owned-set.ts";
 import type { Definition } from "../../classes/definition.ts";
 import type { Backlog } from "../../classes/telemetry/metrics.ts";
 import { ReportThrottle } from "../../classes/telemetry/report-throttle.ts";
@@ -35,7 +36,7 @@ import { directoryOf } from "../caller/requests.ts";
 import { Liveness } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
-import { DEFAULT_CALL_TIMEOUT_MS, checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
+import { checkedName, DEFAULT_CALL_TIMEOUT_MS, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
 import { ALARM } from "../timers/table.ts";
 import { DEFAULT_LIMITS, LIMITS, type Limits } from "../capacity/limits.ts";
@@ -232,6 +233,7 @@ export class ServerHost implements HostServices {
     const { zone = "" } = driver.status();
     // As long as its callers wait, so that a failover does not end a program that is starting.
     const joinTimeout = Math.max(DEFAULT_CALL_TIMEOUT_MS, defaultTimeout);
+    const deadline = driver.clock.now() + joinTimeout;
     let timer: TimerHandle | undefined;
     let announced: Promise<void> | undefined;
     // Once for each lease. The first status is told only after `Serving.start` has resolved.
@@ -247,8 +249,9 @@ export class ServerHost implements HostServices {
         if (driver.closed) reject(closedError());
         else this.#tick();
       });
-      await this.deploys.admit();
-      await this.secret.share();
+      const passes = (error: unknown): boolean => isTransient(error) && driver.clock.now() < deadline;
+      await retrying(driver, () => this.deploys.admit(), passes);
+      await retrying(driver, () => this.secret.share(), passes);
       this.#liveness.start();
       this.serving = await Serving.start(
         this.directory,
