@@ -142,6 +142,43 @@ describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))("beside the last rel
     expect(await page.rooms.get(`room ${++names}`).call.say("now")).toBe(1);
   });
 
+  test("today's gateway refuses the instances of a released owner, where it can tell them from data", async () => {
+    class Card {
+      number = "1234";
+
+      get last(): string {
+        return this.number.slice(-1);
+      }
+    }
+    class Wallet {
+      take(): Card {
+        return new Card();
+      }
+      shown(): Card {
+        return new Card();
+      }
+    }
+    const connectAs = ({ connect, served }: Build) =>
+      connect(cluster, {
+        keyspaces: { wallets: served(Wallet, { shards: 1, classes: { Card } }) },
+        ensure: true,
+      });
+    const [owner, db] = [await connectAs(await released()), await connectAs(TODAY)];
+    await owner.wallets.serve();
+    const app = TODAY.gateway(db, {
+      authenticate: () => null,
+      objects: { wallets: { allow: () => true, expose: ["take"], views: { shown: true } } },
+      onError: () => undefined,
+    });
+    onTestFinished(async () => {
+      await app.close();
+      await Promise.all([owner.close(), db.close()]);
+    });
+    const wallet = app.as({ id: "ada" }).wallets.get("w", "shown");
+    await expect(wallet.call.take()).rejects.toMatchObject({ code: "internal", definite: false });
+    await expect(wallet.read()).rejects.toMatchObject({ code: "internal" });
+  });
+
   test("gateways of both builds tell each other who is present", async () => {
     const name = `room ${++names}`;
     const sites = [await start(TODAY), await start(await released())];
