@@ -87,7 +87,7 @@ export class ObjectState<T extends object = object> {
   }
 
   /**
-   * Takes a state of an earlier version as it is, which is right for a class without migrations. It shares this one's
+   * Takes a state of an earlier version as it is, which is right if no step lies between. It shares this one's
    * graph.
    */
   asCurrentVersion(): ObjectState<T> {

@@ -9,6 +9,7 @@ import type { ObjectFollower } from "../../classes/access.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { signatureOfVersion } from "../../classes/releases/signature.ts";
+import { mayReshape } from "../../state/steps.ts";
 import { EMPTY_WEIGHT } from "../capacity/heap-estimate.ts";
 import { ObjectMemory, type Resident } from "../capacity/memory.ts";
 import { whenHeld } from "../capacity/pool.ts";
@@ -173,7 +174,9 @@ export class ServedFollower implements ObjectFollower {
     const restored = async (text: string): Promise<ObjectState> => {
       const state = await ObjectState.restoreInSlices(definition, name, text, [], pause);
       this.#ownersVersion = state.version;
-      return definition.migrations === undefined ? state.asCurrentVersion() : state;
+      return mayReshape(definition.migrations, state.version, definition.version)
+        ? state
+        : state.asCurrentVersion();
     };
     const hasChanged = snapshot !== "" || patches.length > 0;
     if (hasChanged) {
