@@ -1,11 +1,12 @@
 /** Directed scenarios of pages: the site and the browsers of the workload `visitors` follow a script. */
 import { replicated } from "../../../src/objects/replicated/declare.ts";
 import { served } from "../../../src/objects/served/declare.ts";
+import { anyArguments } from "../../../src/sim/workloads/objects/any-arguments.ts";
 import { simulateWith } from "../../../src/sim/simulate-application.ts";
 import type { SimulatedProcess } from "../../../src/sim/testing/types.ts";
 import { Browser } from "../../../src/sim/workloads/objects/browser.ts";
 import { below, sleep } from "../../../src/sim/workloads/objects/journal.ts";
-import { GRACE_MS, Site, type Trait } from "../../../src/sim/workloads/objects/site.ts";
+import { GRACE_MS, Site, tableSchemas, type Trait } from "../../../src/sim/workloads/objects/site.ts";
 import { ServedTable, Table } from "../../../src/sim/workloads/objects/table.ts";
 import { calmOptions, type Directed } from "./directed.ts";
 
@@ -19,7 +20,10 @@ type Script = (
 function directed(meaning: string, traits: readonly Trait[], script: Script): Directed {
   const run = async (seed: number): Promise<readonly string[]> => {
     let site: Site | undefined;
-    const keyspaces = { sim: served(ServedTable, { shards: 1 }), copies: replicated(Table, { shards: 1 }) };
+    const keyspaces = {
+      sim: served(ServedTable, { shards: 1, schemas: { ...tableSchemas(false), ...anyArguments("watch") } }),
+      copies: replicated(Table, { shards: 1, schemas: tableSchemas(false) }),
+    };
     const transport = traits.includes("http") ? "http" : "websocket";
     const { problems } = await simulateWith<typeof keyspaces>(
       {
