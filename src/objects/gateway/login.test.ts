@@ -14,18 +14,20 @@ const ended = (message: string, retry: boolean) => ({
   retry,
 });
 
-test("authenticate gets cookies and headers, and a login fails if it returns nothing, throws, or returns no id", () => {
+test("authenticate gets cookies and headers, and a login fails if it returns nothing, throws, or has no id or a toJSON", () => {
   const authenticate = ({ token, cookies, headers }: LoginRequest) => {
     if (token === "throws") throw new Error("hunter2");
+    if (token === "hides")
+      return Object.assign(Object.create({ toJSON: () => ({}) }) as object, { id: "ada" });
     return token === "nobody" ? null : { id: cookies[headers.get("x-cookie") ?? ""]! };
   };
   return scene({ authenticate }, async ({ logIn, errors }) => {
     const ada = await logIn("", "served", { cookie: 'a=%; user="ada%20l"; user=eve', "x-cookie": "user" });
     expect(ada.all("welcome")).toMatchObject([{ visitor: "ada l" }]);
     expect((await logIn("nobody")).messages).toMatchObject([ended("refused", false)]);
-    for (const token of ["throws", "no id"])
+    for (const token of ["throws", "no id", "hides"])
       expect((await logIn(token)).messages).toMatchObject([ended("refused", true)]);
-    expect(errors).toHaveLength(2);
+    expect(errors).toHaveLength(3);
   });
 });
 

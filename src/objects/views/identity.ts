@@ -26,7 +26,13 @@ export class VisitorIdentity {
   #onMissing: ((field: string) => void) | undefined;
 
   /** Throws if the visitor has no id, or cannot be stored. */
-  constructor({ expiresAt: _expiresAt, issuedAt: _issuedAt, ...fields }: Visitor) {
+  constructor(given: Visitor) {
+    const { expiresAt: _expiresAt, issuedAt: _issuedAt, ...fields } = given;
+    // Methods and views get a plain copy, in which pages could see what that toJSON hides.
+    if ("toJSON" in Object(given))
+      throw new TypeError(
+        "A visitor cannot have a toJSON. Return the fields that methods need, as in { id: user.id }.",
+      );
     if (typeof fields.id !== "string" || fields.id === "")
       throw new TypeError("authenticate has to return an object whose id is a string that is not empty.");
     this.encoded = encodeValue(fields);
