@@ -11,6 +11,7 @@ import {
   table,
 } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
+import { anyArguments } from "../../../sim/workloads/objects/any-arguments.ts";
 import { ACCESS } from "../../classes/access.ts";
 import { RequestSender } from "../caller/requests.ts";
 import { WaitingList } from "../schedule/waiting-list.ts";
@@ -63,7 +64,7 @@ class Job {
 }
 
 const options = { shards: 1, endings: { _work: "_onEnded" } };
-const keyspaces = { jobs: served(Job, options) };
+const keyspaces = { jobs: served(Job, { ...options, schemas: anyArguments("start") }) };
 type Sim = Simulation<typeof keyspaces>;
 
 interface Scene extends Sim {
