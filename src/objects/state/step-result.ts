@@ -65,7 +65,12 @@ export function checkedResult(
       );
   }
   const { objects, nans } = contentsOf(result);
-  if (inner.some(([object, members]) => !objects.has(object) || !hasMembers(object, members))) onReshaped!();
+  // An object that is gone without a successor has only left with its field.
+  const makesObjects = (): boolean =>
+    [...objects.keys()].some((each) => each !== result && !before.objects.has(each));
+  const gone = inner.filter(([object]) => !objects.has(object));
+  const isChanged = inner.some(([object, members]) => objects.has(object) && !hasMembers(object, members));
+  if (isChanged || (gone.length > 0 && makesObjects())) onReshaped!();
   if (nans.length > before.nans.length) {
     const known = new Set(before.nans);
     throw refuse(

@@ -202,11 +202,26 @@ test("a server is compared with those that are up, and not with a withdrawn cana
 test("a constructor that needs the name of its object is checked too", () =>
   play("served", async (_, sim) => {
     const open = async (names: string) =>
-      (await sim.connect({ keyspaces: { shows: served(classOf(names, true), { shards: 1 }) } })).shows;
+      (
+        await sim.connect({
+          keyspaces: { shows: served(classOf(names, true), { shards: 1, release: names }) },
+        })
+      ).shows;
     const shows = await open("price");
     await shows.serve();
     await shows.get("gala").call.fill();
     await expect((await open("cents")).serve()).rejects.toThrow(RENAME);
+  }));
+
+test("without a record, a build starts if only the last of many objects has its field", () =>
+  play("served", async ({ start, run, forget }, sim) => {
+    const { stop } = await start("old");
+    const { shows } = await sim.connect({ keyspaces: keyspacesOf("old") });
+    await Promise.all(Array.from({ length: 700 }, (_, at) => shows.get(`asleep ${at}`).call.fill()));
+    await stop();
+    for (const names of ["old price", "price"]) await run(names, {}, "newest");
+    await forget("");
+    expect(await (await start("price", {}, "newest")).call.get("price")).toBe(2500);
   }));
 
 test("a gateway fails its deploy if its replicated class is refused", () =>
@@ -230,7 +245,7 @@ describe("work of an earlier version", () => {
     z.object({ price: z.number().optional(), cents: z.number().optional() }).transform(converted),
   ]);
 
-  function accountsOf(change?: "rows" | "fields" | "names", hasSchemas = false) {
+  function accountsOf(change?: "rows" | "fields" | "names" | "drop", hasSchemas = false) {
     class Account {
       orders = table<Order>(change === "rows" ? { migrations: { 2: converted } } : {});
       list: Order[] = [];
@@ -261,6 +276,7 @@ describe("work of an earlier version", () => {
       rows: null,
       fields: (old: Account) => ({ list: old.list.map(converted) }),
       names: (old: Account) => ({ ...old }),
+      drop: () => ({}),
     };
     const options = change && { version: 2, migrations: { 2: steps[change] } };
     return {
@@ -277,7 +293,7 @@ describe("work of an earlier version", () => {
   }
 
   function migrating(
-    change: "rows" | "fields" | "names",
+    change: "rows" | "fields" | "names" | "drop",
     story: (scene: Awaited<ReturnType<typeof begin>>) => Promise<void>,
   ) {
     return simulate({ keyspaces: accountsOf(), nodes: 1, seed: 1, faults: [] }, async (sim) =>
@@ -285,7 +301,10 @@ describe("work of an earlier version", () => {
     );
   }
 
-  async function begin(sim: Simulation<ReturnType<typeof accountsOf>>, change: "rows" | "fields" | "names") {
+  async function begin(
+    sim: Simulation<ReturnType<typeof accountsOf>>,
+    change: "rows" | "fields" | "names" | "drop",
+  ) {
     const errors: string[] = [];
     const onError = (error: unknown): void => void errors.push(String(error));
     const deploy = async (hasSchemas: boolean) => {
@@ -320,11 +339,12 @@ describe("work of an earlier version", () => {
       }),
   );
 
-  test("runs if the step has only moved fields", () =>
-    migrating("names", async ({ errors, old, next }) => {
+  test.each(["names", "drop"] as const)("runs if the step has only moved or dropped fields: %s", (change) =>
+    migrating(change, async ({ errors, old, next }) => {
       await old.put({ price: 25 });
       expect([(await next.call.all()).length, errors]).toEqual([4, []]);
-    }));
+    }),
+  );
 
   test("keeps its version when it is retried by hand", () => {
     expect(adopted('[1,1,"",[],[],"#a"]', '[2,2,"",[],[],"#b"]')).toBe('[1,2,"",[],[],"#b"]');

@@ -1,4 +1,5 @@
 /** Refuses a build that would give stored data an initial value, before it has touched any object (SPEC.md, DP10). */
+import { SERVES } from "../../../api/objects/published.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { timelessContext } from "../../state/calls/call-context.ts";
@@ -13,11 +14,14 @@ import type { Definition } from "../definition.ts";
 import { type Declared, declaredIn } from "../outline.ts";
 import { table } from "../table.ts";
 import { type Layout, LayoutHistory } from "./layout.ts";
-import { type Keyspace, published } from "./published.ts";
+import { firstPublished } from "./pruning.ts";
+import { buildEntryOf, type Keyspace, published } from "./published.ts";
+import { isNamed } from "./release.ts";
 
-/** So many objects are read where they have to tell, and up to the maximum while they speak against the build. */
+/** So many objects are read where they have to tell, and more while they speak against the build. */
 const SAMPLE = 20;
-const MAX_SAMPLE = 500;
+/** After so many objects, the gaps between those that are read grow. Late names often belong to the newest ones. */
+const READ_IN_A_ROW = 200;
 
 export interface StoredObject {
   readonly version: number;
@@ -39,6 +43,13 @@ export interface Site extends Keyspace {
 
 /** Resolves to the build's layout, once that is recorded. Undefined if there is no instance to learn it from. */
 export async function admit(site: Site): Promise<Layout | undefined> {
+  const { release, version } = site.definition;
+  if (site.definition.declared === null) {
+    // One object's constructor may end the process, which must not keep a server from starting again.
+    const all = await published(site);
+    const entry = isNamed(release) ? buildEntryOf(release) : SERVES + release.id;
+    if (firstPublished(all, entry) < Infinity) return new LayoutHistory(all).latestOf(version);
+  }
   const declared = site.definition.declared ?? (await declaredByName(site));
   if (declared === undefined) return undefined;
   for (;;) {
@@ -115,7 +126,10 @@ class Build {
       const reset = isDevelopment()
         ? " In development, you can delete the data instead, as the starter's npm run reset does."
         : "";
-      const message = `${definition.name} cannot take over the objects of "${names.keyspace}". ${problem}${reset}`;
+      const doubt = found
+        ? " Only stored objects tell this. If an earlier deploy has dropped them, keep them for one deploy."
+        : "";
+      const message = `${definition.name} cannot take over the objects of "${names.keyspace}". ${problem}${doubt}${reset}`;
       throw refusal(new KvorumError("bad-request", message));
     }
   }
@@ -201,8 +215,7 @@ class Build {
         layout = { version, names: [...names, ...(hasOtherTable ? [] : ownTables)] };
       }
       const change = layout && this.#changeFrom(layout);
-      if (change?.added.length === 0 || ++count >= (change && mayBeRename(change) ? MAX_SAMPLE : SAMPLE))
-        break;
+      if (change?.added.length === 0 || (++count >= SAMPLE && !(change && mayBeRename(change)))) break;
     }
     return layout;
   }
@@ -215,7 +228,16 @@ class Build {
 
   /** An object that cannot be read tells nothing, and its own load reports why. */
   async *#sample(): AsyncGenerator<readonly [name: string, StoredObject | null | undefined]> {
-    for await (const name of this.#site.objects()) yield [name, await attempt(() => this.#site.stored(name))];
+    const read = async (name: string) => [name, await attempt(() => this.#site.stored(name))] as const;
+    let [count, next] = [0, 0];
+    let skipped: string | undefined;
+    for await (const name of this.#site.objects()) {
+      skipped = count++ < next ? name : undefined;
+      if (skipped !== undefined) continue;
+      next = count + Math.floor(count / READ_IN_A_ROW);
+      yield await read(name);
+    }
+    if (skipped !== undefined) yield await read(skipped);
   }
 }
 

@@ -72,6 +72,10 @@ export class LayoutHistory {
     return [...this.#starts, ...this.#outlines].some((each) => isSameLayout(each.layout, layout));
   }
 
+  latestOf(version: number): Layout | undefined {
+    return this.#starts.findLast(({ layout }) => layout.version === version)?.layout;
+  }
+
   reshapedUpTo(version: number): number {
     return Math.max(
       0,
