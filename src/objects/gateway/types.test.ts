@@ -121,6 +121,7 @@ test("the getters that a toJSON returns are plain values, and the types of views
 
 test("the types refuse an instance that has methods or private members but no toJSON, and no plain data", () => {
   expectTypeOf<Received<Account>>().toEqualTypeOf<{ readonly name: string; readonly initial: string }>();
+  expectTypeOf<Received<{ title: string; [other: string]: unknown }>["title"]>().toEqualTypeOf<string>();
   expectTypeOf<Received<Issue[]>[0]>().toHaveProperty("~refused");
   class Locked {
     protected readonly code = 1;

@@ -56,7 +56,7 @@ type Members<T, Root, Passing> =
           : T;
 
 /** Only a method or a private member tells the type of an instance from that of plain data. */
-type IsData<T> = [Pick<T, keyof T>, MethodsOf<T>] extends [T, Record<keyof MethodsOf<T>, never>]
+type IsData<T> = [{ [Name in keyof T]: T[Name] }, MethodsOf<T>] extends [T, Record<keyof MethodsOf<T>, never>]
   ? true
   : false;
 
