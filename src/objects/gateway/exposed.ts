@@ -102,6 +102,11 @@ export class Exposed {
     this.#methods = new Set(expose);
     const single = this.#viewOf(view);
     this.ownersView = typeof view === "string" && hasUnstoredFields(this.definition) ? view : undefined;
+    if (this.ownersView !== undefined && !this.definition.methods.includes(this.ownersView))
+      refuseOption(
+        `${where}.view runs at the owner, since the class has transient fields or dependencies. ` +
+          `So ${this.ownersView} has to be among its option methods, and cannot begin with _.`,
+      );
     this.view = this.ownersView === undefined ? single : null;
     this.presence = presence
       ? this.#presenceOf(`${where}.presence`, presence === true ? {} : presence)

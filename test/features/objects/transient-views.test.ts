@@ -98,3 +98,18 @@ test.each<[string, "allow" | (() => boolean), (doc: Doc) => unknown, string]>([
     expect(doc.status === "live" ? `shows ${String(doc.view)}` : errors[0]).toContain(expected);
   }),
 );
+
+test("a gateway does not start with a single view that runs at the owner, unless callers may call it", () => {
+  class Cached {
+    cache = new Map<string, number>();
+    clear(): void {}
+    shown(): number {
+      return this.cache.size;
+    }
+  }
+  const keyspaces = { all: served(Cached, { transient: ["cache"], methods: ["clear"] }) };
+  return simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, ({ db }) => {
+    const objects = { all: { allow: () => true, view: "shown" } } as const;
+    expect(() => gateway(db, { authenticate: () => null, objects })).toThrow("among its option methods");
+  });
+});
