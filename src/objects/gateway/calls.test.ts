@@ -203,6 +203,7 @@ test("draining refuses new pages, disconnects idle ones, and waits for streams u
     await sim.sleep(200);
     const drained = app.drain({ timeout: 3_000 });
     const late = await logIn("late");
+    await sim.sleep(1);
     expect([idle, late, reader].map(({ isClosed }) => isClosed)).toEqual([true, true, false]);
     await drained;
     expect([reader.all("item").length, reader.all("result").length]).toEqual([10, 1]);

@@ -32,6 +32,7 @@ const RUN_LIMIT_MS = 900_000;
 const DIFFERENCES: Readonly<Record<string, string>> = {
   "through a deploy and a restore, a service that knows the jobs' keys ships each order once":
     "It intercepts an internal class of the release's sources, which no package exports.",
+  "a hand stays hidden": "It exposes a method without a schema, which the changelog's upgrade steps name.",
 };
 
 /** Puts the package in the place of the release's own build and entries. */

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { served, servedContext, table } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
+import { anyArguments } from "../../../sim/workloads/objects/any-arguments.ts";
 import { ACCESS } from "../../classes/access.ts";
 
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
@@ -44,7 +45,9 @@ class Offers {
   }
 }
 
-const keyspaces = { offers: served(Offers, { shards: 1, readOnly: ["read"] }) };
+const keyspaces = {
+  offers: served(Offers, { shards: 1, readOnly: ["read"], schemas: anyArguments("note") }),
+};
 type Sim = Simulation<typeof keyspaces>;
 type Calls = ReturnType<Sim["db"]["offers"]["get"]>["call"];
 
