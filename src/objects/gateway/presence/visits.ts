@@ -5,7 +5,7 @@
 import { type VisitRecord, VISITS_KEY } from "../../../api/objects/visitors.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import { type CallOutcome, ForgottenCall, type ObjectAccess } from "../../classes/access.ts";
+import { type CallOutcome, ForgottenCall, type ObjectAccess, RefusedCopy } from "../../classes/access.ts";
 import { encodeArguments, encodeValue } from "../../classes/encoding.ts";
 import { OwnedSet, ownerNumber, retrying } from "../../classes/owned-set.ts";
 import { EMPTY_JOIN, PAIRED_VISIT, VISIT_OVER } from "../../classes/visit-calls.ts";
@@ -53,6 +53,8 @@ interface VisitsHost {
 }
 
 const isOver = ({ refused, code }: ErrorRecord): boolean => refused === true && code === VISIT_OVER.code;
+const passes = (error: unknown): boolean =>
+  isTransient(error) || (error instanceof KvorumError && error.code === "no-server");
 
 export class Visits {
   readonly #host: VisitsHost;
@@ -117,7 +119,7 @@ export class Visits {
         brought ?? JSON.stringify([id, page.object, page.caller, Math.floor(time)] satisfies VisitRecord);
       const refusal = await this.#whileBusy(record, async () => {
         await this.#records[brought === undefined ? "add" : "transfer"](record, this.#owner);
-        const error = brought === undefined ? await this.#join(record) : null;
+        const error = brought === undefined ? await this.#join(record, page.record === null) : null;
         if (error !== null) await this.#records.remove(record);
         else if (page.hasEnded) await this.#leave(record);
         else this.#joined.set((page.record = record), page);
@@ -156,10 +158,14 @@ export class Visits {
     return id.endsWith(EMPTY_JOIN_MARK) ? EMPTY_JOIN : this.#options.join;
   }
 
-  /** Runs the join unless it has run, and resolves to its error, if any. */
-  async #join(record: string): Promise<Error | null> {
+  /**
+   * Runs the join unless it has run, and resolves to its error, if any. For an opening, it rejects if the object takes no
+   * calls, as after a rollback across its version, since the page's calls wait behind the opening.
+   */
+  async #join(record: string, isOpening = false): Promise<Error | null> {
     const join = this.#joinOf(record);
     if (join === undefined) return null;
+    let mayHaveRun = false;
     return this.#retrying(async () => {
       try {
         const outcome = await this.#call(record, join, 1);
@@ -171,7 +177,13 @@ export class Visits {
       } catch (error) {
         // The record of a join that threw would have been removed by now. A join that is in doubt is repeated.
         if (error instanceof ForgottenCall) return null;
-        throw error;
+        const cause = error instanceof RefusedCopy ? error.refusal : error;
+        mayHaveRun ||= isTransient(error) && cause === error;
+        if (!isOpening || passes(cause)) throw error;
+        // Otherwise a leave may be owed, and a sweep finishes the visit.
+        if (!mayHaveRun && (await this.#records.ownerOf(record)) === this.#owner)
+          await this.#records.remove(record);
+        throw cause;
       }
     });
   }
@@ -291,7 +303,7 @@ export class Visits {
       this.#host.access.caller.driver,
       () =>
         this.#isClosed ? Promise.reject(new KvorumError("aborted", "The gateway is closed.")) : attempt(),
-      (error) => isTransient(error) || (error instanceof KvorumError && error.code === "no-server"),
+      passes,
     );
   }
 }
