@@ -25,6 +25,18 @@ class First {
   count(_visitor: unknown, kind: string): number {
     return this.lines.filter((line) => line === kind).length;
   }
+  async *announce(seconds: number): AsyncGenerator<number, void> {
+    for (let second = 1; second <= seconds; second++) {
+      await new Promise((resolve) => setTimeout(resolve, 1000));
+      yield this.lines.push("news");
+    }
+  }
+  enter(): void {
+    this.lines.push("enter");
+  }
+  exit(): void {
+    this.lines.push("exit");
+  }
 }
 
 /** Only adds things. */
@@ -49,6 +61,7 @@ interface Build {
   readonly version?: number;
   /** Only the gateway names the release. */
   readonly isUnnamed?: boolean;
+  readonly presence?: { readonly join?: "enter"; readonly leave?: "exit" };
 }
 
 const kindOf = ({ adds }: Build): z.ZodType<string, string> => z.enum(adds ? ["adult", "child"] : ["adult"]);
@@ -60,7 +73,7 @@ function keyspacesOf(build: Build) {
     version,
     migrations: version > 1 ? { 2: null } : {},
     release: isUnnamed ? undefined : release,
-    schemas: { ...anyArguments("note", "hold"), sell: z.tuple([kindOf(build)]) },
+    schemas: { ...anyArguments("note", "hold", "announce"), sell: z.tuple([kindOf(build)]) },
   };
   const Class = (adds ? Second : First) as typeof Second;
   return { shows: served(Class, options), tours: served(Class, options) };
@@ -72,7 +85,13 @@ const NAMES = ["a", "b", "c", "d", "e", "f"];
 
 function gatewayOf(db: Sim["db"], build: Build) {
   const views = { plan: true, count: kindOf(build) } as const;
-  const first = { expose: ["sell", "note", "hold"], views, allow: () => true } as const;
+  const presence = build.presence && { presence: { ...build.presence, views: ["plan"] as const } };
+  const first = {
+    expose: ["sell", "note", "hold", "announce"],
+    views,
+    allow: () => true,
+    ...presence,
+  } as const;
   const second = {
     ...first,
     expose: [...first.expose, "refund"],
@@ -124,7 +143,7 @@ function muteWarnings() {
 
 function play(story: (scene: ReturnType<typeof sceneOf>) => Promise<void>): Promise<void> {
   muteWarnings();
-  return simulate({ keyspaces: keyspacesOf({}), nodes: 1, seed: 1, faults: [] }, (sim) =>
+  return simulate({ keyspaces: keyspacesOf({}), nodes: 1, seed: 1, faults: [], timeLimit: 900_000 }, (sim) =>
     story(sceneOf(sim)),
   );
 }
@@ -167,6 +186,71 @@ test("under faults, the calls and timers of two builds take effect once through 
     for (const { call } of plans) expect(await call.sell("adult")).toBe(4);
   });
 });
+
+/** The number of items, or the code of the error. */
+async function endOf(stream: AsyncIterable<number>): Promise<number | string> {
+  const items: number[] = [];
+  try {
+    for await (const item of stream) items.push(item);
+    return items.length;
+  } catch (error) {
+    return (error as { code: string }).code;
+  }
+}
+
+test.each<Build>([{}, { isUnnamed: true }])(
+  "a later build takes an object after its stream, unless a call needs that build, with %j",
+  (build) =>
+    play(async ({ sim, deploy, visit }) => {
+      const first = await deploy(build);
+      const { page: old } = visit([first]);
+      const ends = ["a", "b"].map((name) => endOf(old.shows.get(name).call.announce(8)));
+      await sim.sleep(500);
+      const second = await deploy({ ...build, adds: true });
+      const { page } = visit([second]);
+      await page.shows.get("a").call.sell("adult");
+      await page.shows.get("b").call.refund();
+      expect(await Promise.all(ends)).toEqual([8, "unknown"]);
+      await sim.sleep(200);
+      await page.shows.get("a").call.sell("adult");
+      expect(second.server.objects().sort()).toEqual(["a", "b"]);
+    }),
+);
+
+test("overlapping streams keep their object from a canary for five minutes", () =>
+  play(async ({ sim, deploy, visit }) => {
+    const { call } = visit([await deploy()]).page.shows.get("a");
+    const ends = [endOf(call.announce(40))];
+    await sim.sleep(500);
+    const canary = await deploy({ adds: true });
+    const { page } = visit([canary]);
+    while (canary.server.objects().length === 0 && ends.length < 20) {
+      ends.push(endOf(call.announce(40)));
+      await sim.sleep(31_000);
+      await page.shows.get("a").call.sell("adult");
+    }
+    expect(await Promise.all(ends)).toEqual([...Array.from({ length: 11 }, () => 40), "unknown"]);
+  }));
+
+test.each<Build["presence"]>([{ join: "enter", leave: "exit" }, { join: "enter" }, { leave: "exit" }])(
+  "after a rollback across a version, an opening is outdated and leaves no visit behind, with %j",
+  (presence) =>
+    play(async ({ sim, deploy, visit }) => {
+      const later = await deploy({ version: 2 });
+      await visit([later]).page.shows.get("a").call.sell("adult");
+      const earlier = await deploy({ presence: presence! });
+      await later.stop();
+      await sim.sleep(1500);
+      const { page } = visit([earlier]);
+      const plan = open(page.shows.get("a", "plan"));
+      await expect(plan.call.sell("adult")).rejects.toMatchObject({ code: "outdated" });
+      expect(plan.error?.code).toBe("outdated");
+      page.close();
+      const again = await deploy({ version: 2 });
+      await sim.sleep(15_000);
+      expect(await visit([again]).page.shows.get("a", "plan").read()).toEqual({ sold: 1 });
+    }),
+);
 
 test("an old gateway sends a page on for a new keyspace, and for a view's wider schema", () =>
   play(async ({ deploy, visit }) => {

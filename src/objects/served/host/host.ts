@@ -187,9 +187,9 @@ export class ServerHost implements HostServices {
     this.versions = new BatchedReads(caller, names.keyspace, ".versions");
     this.loads = new BatchedReads(caller, names.keyspace, ".hload");
     this.streams = new OpenStreams(this, terms.streamTimeout);
-    const isStreaming = (name: string): boolean => this.streams.countOf(name) > 0;
-    const prefersToStay = (name: string): boolean => this.#objects.get(name)?.hasWorkToFinish === true;
-    this.deploys = new Deploys(this, { isStreaming, prefersToStay }, (error) => this.#reportOnce(error));
+    const isStreaming = (name: string): boolean => this.streams.isUnderWayIn(name);
+    const isWorking = (name: string): boolean => this.#objects.get(name)?.hasWorkToFinish === true;
+    this.deploys = new Deploys(this, { isStreaming, isWorking }, (error) => this.#reportOnce(error));
     this.telemetry = new Telemetry(this, terms.trace);
     this.methodTimeout = terms.methodTimeout;
     this.#terms = terms;

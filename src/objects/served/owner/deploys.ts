@@ -8,6 +8,7 @@ import * as hashCalls from "../../../api/types/hash/calls.ts";
 import { InvalidValueError } from "../../../client/errors.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
+import type { Millis } from "../../../core/replication/machine.ts";
 import { outlineOfMigrations, outlineText } from "../../classes/outline.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import { admit } from "../../classes/releases/admission.ts";
@@ -53,6 +54,8 @@ import type { CallTask, TimerTask } from "./tasks.ts";
 
 /** After this long, a move or an announcement that has not taken effect is tried again. */
 const RETRY_MS = 1_000;
+/** For so long, streams keep their object from a later build. They may never end, and beside a canary nothing drains. */
+const MAX_STAY_MS = 300_000;
 
 type MovableObject = QueueOwner & { readonly queue: TaskQueue; retry(reads: readonly CallTask[]): void };
 
@@ -109,15 +112,16 @@ const forSignatures = (asked: Release, own: Release): Release =>
 /** What a move of an object would interrupt. */
 interface Activity {
   readonly isStreaming: (object: string) => boolean;
-  /** Its background work is to finish here, so it moves only for a task that cannot run here (../background/SPEC.md). */
-  readonly prefersToStay: (object: string) => boolean;
+  readonly isWorking: (object: string) => boolean;
 }
 
 export class Deploys {
   readonly placement: Placement;
   readonly #backend: Backend;
   readonly #report: (error: unknown) => void;
-  readonly #prefersToStay: Activity["prefersToStay"];
+  readonly #activity: Activity;
+  /** Since when streams have kept an object from each server. */
+  readonly #keptSince = new WeakMap<MovableObject, Map<string, Millis>>();
   readonly #publisher: Publisher;
   #entries: readonly string[];
   readonly #survey = sharedRead(() => Promise.all([this.#serversUp(), published(this.#backend)]));
@@ -130,15 +134,15 @@ export class Deploys {
   #hasRecordedVersion = false;
   #reshaped = 0;
 
-  constructor(backend: Backend, { isStreaming, prefersToStay }: Activity, report: (error: unknown) => void) {
+  constructor(backend: Backend, activity: Activity, report: (error: unknown) => void) {
     this.#backend = backend;
     this.#report = report;
-    this.#prefersToStay = prefersToStay;
+    this.#activity = activity;
     this.#callable = new Set(backend.definition.methods);
     const { release } = backend.definition;
     const builds = isNamed(release) ? [buildEntryOf(release)] : [];
     this.#entries = [SERVES + release.id, ...builds, ...entriesOf(backend.definition)];
-    this.placement = new Placement(backend, isStreaming, (object, suits) =>
+    this.placement = new Placement(backend, activity.isStreaming, (object, suits) =>
       this.#tolerantly(async () => {
         const [servers, all] = await this.#survey();
         return this.#move(
@@ -348,10 +352,11 @@ export class Deploys {
    * be able to run at the next server too, since it would move the object back.
    */
   async #search(
-    { name: object, loaded }: MovableObject,
+    movable: MovableObject,
     needs: Needs,
     work: readonly Work[] = [],
   ): Promise<boolean | KvorumError> {
+    const { name: object, loaded } = movable;
     const { method, asked, isView, lacksMethod, mismatch } = needs;
     const { definition } = this.#backend;
     const own = definition.release;
@@ -383,11 +388,15 @@ export class Deploys {
     const isForOtherPages = firstServed(all, asked) < Infinity && haveOtherPages(all, asked, own);
     const isOtherRelease = asked.id !== own.id && (isNamed(asked) || isForOtherPages);
     const isCompatible = !isOtherRelease && asked.version === own.version && mismatch === null;
-    const stays = isCompatible && this.#prefersToStay(object);
+    let stays = false;
+    const unlessBusy = (better: Server[]): Server[] => {
+      stays ||= isCompatible && better.length > 0 && this.#prefersToStay(movable, better);
+      return stays ? [] : better;
+    };
     if (lacksMethod || dropped.error !== null) {
       if (await this.#move(object, lateEnough.length > 0 || isNamed(asked) ? lateEnough : able)) return true;
-    } else if (isEarlier && !stays && (await this.#move(object, lateEnough))) return true;
-    if (await this.#move(object, this.#betterBuilds(needs, able, all, stays))) return true;
+    } else if (isEarlier && (await this.#move(object, unlessBusy(lateEnough)))) return true;
+    if (await this.#move(object, this.#betterBuilds(needs, able, all, unlessBusy))) return true;
     if (isView && (asked.version > own.version || isOtherRelease || mayMisreadVersion(all, asked, own))) {
       // Background work would bring the object back, and begin again each time.
       if (!loaded?.schedule?.work.all.size && (await this.placement.handsBack(object, asked))) return true;
@@ -405,8 +414,24 @@ export class Deploys {
     return error ?? false;
   }
 
+  /** Whether a move that no task needs is put off, because it would interrupt something (DP12). */
+  #prefersToStay(object: MovableObject, better: readonly Server[]): boolean {
+    if (this.#activity.isWorking(object.name)) return true;
+    if (!this.#activity.isStreaming(object.name)) return false;
+    const now = this.#backend.caller.driver.clock.now();
+    const since = this.#keptSince.get(object) ?? new Map<string, Millis>();
+    this.#keptSince.set(object, since);
+    for (const { name } of better) if (!since.has(name)) since.set(name, now);
+    return better.every(({ name }) => now - since.get(name)! < MAX_STAY_MS);
+  }
+
   /** The later builds of this release that suit the task better. It never waits for one (DP7). */
-  #betterBuilds(needs: Needs, able: readonly Server[], all: readonly Published[], stays: boolean): Server[] {
+  #betterBuilds(
+    needs: Needs,
+    able: readonly Server[],
+    all: readonly Published[],
+    unlessBusy: (better: Server[]) => Server[],
+  ): Server[] {
     const { definition } = this.#backend;
     const [own, { asked }] = [definition.release, needs];
     const later = able.filter((server) => isLaterBuild(all, server, own));
@@ -415,11 +440,12 @@ export class Deploys {
     const others = { all, running: later.flatMap(({ entries }) => entries), now: this.#backend.time() };
     const dropped = droppedInputs(definition, needs, forSignatures(asked, own), others);
     if (dropped.error !== null) return later.filter(({ entries }) => dropped.isSafeAt(entries));
-    if (stays) return [];
     // A build that lacks a method would send the object back for each call of it.
-    return later.filter(
-      ({ build, entries }) =>
-        build === asked.build && definition.methods.every((each) => entries.includes(each)),
+    return unlessBusy(
+      later.filter(
+        ({ build, entries }) =>
+          build === asked.build && definition.methods.every((each) => entries.includes(each)),
+      ),
     );
   }
 

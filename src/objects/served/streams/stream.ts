@@ -86,7 +86,12 @@ export class OpenStream {
   }
 
   get hasReader(): boolean {
-    return this.#reader !== null && (this.#detachedAt === null || this.#phase !== "over");
+    return this.#reader !== null && this.isUnderWay;
+  }
+
+  /** False once it is kept only to repeat its end. */
+  get isUnderWay(): boolean {
+    return this.#detachedAt === null || this.#phase !== "over";
   }
 
   get isResumable(): boolean {
@@ -95,7 +100,7 @@ export class OpenStream {
 
   /** Closes it if its reader has gone, and it is kept only to repeat its end. */
   closeIfEnded(): void {
-    if (this.#detachedAt !== null && this.#phase === "over") this.#close();
+    if (!this.isUnderWay) this.#close();
   }
 
   get #now(): Millis {

@@ -83,6 +83,12 @@ export class OpenStreams {
     return [...this.#open.values()].filter(({ task }) => task.request.object === object).length;
   }
 
+  isUnderWayIn(object: string): boolean {
+    return [...this.#open.values()].some(
+      ({ task, isUnderWay }) => isUnderWay && task.request.object === object,
+    );
+  }
+
   tick(): void {
     for (const stream of this.#open.values()) stream.tick(this.timeout);
   }
