@@ -115,6 +115,12 @@ export class PageDispatcher {
     this.#recheck(key);
   }
 
+  /** The function `allow` has refused a view of this object. The quiet ones would not ask by themselves. */
+  renewPermits(key: string): void {
+    for (const subscription of this.subscriptionsOf(key)) subscription.renewPermit();
+    this.calls.recheckStreams(key);
+  }
+
   /** Asks again for all that keeps flowing to the page, from one object or from all. */
   #recheck(key?: string): void {
     const subscriptions = key === undefined ? this.#byId.values() : this.subscriptionsOf(key);

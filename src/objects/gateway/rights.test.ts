@@ -268,6 +268,9 @@ class Channel {
   post(text: string): void {
     this.lines.add((this.last = text));
   }
+  note(text: string): void {
+    this.lines.add(text);
+  }
   latest(): string {
     return this.last;
   }
@@ -427,6 +430,24 @@ test("a list gets no further rows after its right has ended, and gets them once 
     await sim.sleep(3_000);
     expect([list.status, list.view?.length]).toEqual(["live", 4]);
   }));
+
+test.each([0, 20])(
+  "when an allow that takes %i ms refuses one view, the visitor also leaves through a quiet one, and few questions follow",
+  (takes) =>
+    inChannel(async ({ sim, rule, ada, bob, open, post }) => {
+      rule.takes = takes;
+      await post();
+      const quiet = await open(ada.page.channels.get("c", "latest"));
+      await open(ada.page.channels.get("c", "history"));
+      const seen = await open(bob.page.channels.get("c", "latest"));
+      await sim.sleep(2_000);
+      expect(seen.present).toHaveLength(2);
+      const { asked } = Object.assign(rule, { allows: false });
+      await sim.db.channels.get("c").call.note("Only the history shows this.");
+      await sim.sleep(500);
+      expect([quiet.status, seen.present.length, rule.asked - asked]).toEqual(["closed", 1, 2]);
+    }),
+);
 
 test("a stream that yields nothing is stopped when its right ends", () =>
   inChannel(async ({ sim, rule, ada }) => {

@@ -51,6 +51,7 @@ interface SubscriptionOwner {
   markChanged(subscription: ViewSubscription): void;
   forget(subscription: ViewSubscription): void;
   onRefused(key: string): void;
+  renewPermits(key: string): void;
 }
 
 /** All that a page is to get of an object, as the gateway had it at one time. */
@@ -142,6 +143,11 @@ export class ViewSubscription implements Viewer {
     } catch (error) {
       this.#fail("Opening", error);
     }
+  }
+
+  /** One that is refused keeps its pause, so that refusals cannot cause each other without end. */
+  renewPermit(): void {
+    if (!this.#isWaiting()) this.#permit.renew();
   }
 
   #updateMember(): void {
@@ -498,7 +504,7 @@ export class ViewSubscription implements Viewer {
     }
     if (!isNews || error === null) return;
     if (status === "probing") this.#owner.onRefused(this.key);
-    else this.#owner.calls.recheckStreams(this.key);
+    else this.#owner.renewPermits(this.key);
   }
 
   #afterPause(): Millis {
