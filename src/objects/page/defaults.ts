@@ -56,6 +56,7 @@ export function runtimeOf(
     url,
     clock,
     logins: loginsOf(options),
+    isTab: !options.clock && "document" in browser && "BroadcastChannel" in browser,
     secret: () => Array.from({ length: 32 }, () => Math.floor(random() * 36).toString(36)).join(""),
     onError: (error) => notify(() => (options.onError ?? console.error)(error), console.error),
     socket: options.socket ?? socket,

@@ -7,6 +7,8 @@ export interface Runtime extends PageOptions {
   readonly url: string;
   readonly secret: () => string;
   readonly logins: Logins;
+  /** Whether it shares a browser's cookies with other pages. A simulated page and `app.as` do not. */
+  readonly isTab: boolean;
   readonly onError: (error: unknown) => void;
   readonly socket: OpenSocket;
   readonly clock: PageClock;

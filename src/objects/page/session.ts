@@ -10,6 +10,7 @@ import type { Predict } from "./predictions.ts";
 import { RemoteObject } from "./remote-object.ts";
 import { onWindow, type Runtime } from "./runtime.ts";
 import { Store } from "./store.ts";
+import { Tabs } from "./tabs.ts";
 import { NOT_CONNECTED, type PageSnapshot } from "./types.ts";
 
 /** Strict mode and navigation unmount a component and mount it again at once. */
@@ -29,6 +30,7 @@ export class PageSession implements ConnectionListener {
   readonly #runtime: Runtime;
   readonly #connection: GatewayLink;
   readonly #calls: OutgoingCalls;
+  readonly #tabs: Tabs;
   readonly #objects = new Map<string, RemoteObject>();
   /** Whose views it holds. */
   #visitor: string | undefined;
@@ -42,6 +44,7 @@ export class PageSession implements ConnectionListener {
     this.#runtime = runtime;
     this.logins = runtime.logins;
     this.#connection = new GatewayLink(runtime, this);
+    this.#tabs = new Tabs(runtime, () => this.#logInAnew());
     this.keeper = (runtime.persist?.["~start"] as StartKeeper | undefined)?.(this, runtime, this.#connection);
     this.#calls = new OutgoingCalls(runtime, this.#connection, this.keeper, () => this.onChange());
   }
@@ -65,7 +68,7 @@ export class PageSession implements ConnectionListener {
     owner = this.logins.owner(this.#connection.status),
   ): Promise<unknown> & AsyncIterator<unknown> {
     // The option `visitor` names another than the connection has.
-    if (this.#connection.frames && !this.logins.claim(owner)) this.reconnect();
+    if (this.#connection.frames && !this.logins.claim(owner)) this.#logInAnew();
     const { promise } = this.#calls.add(this.#obtain(address), made, owner, predict);
     this.#connect();
     return promise;
@@ -105,6 +108,11 @@ export class PageSession implements ConnectionListener {
 
   reconnect(): void {
     if (this.#closed) return;
+    this.#tabs.onReconnect();
+    this.#logInAnew();
+  }
+
+  #logInAnew(): void {
     this.logins.onLost(true);
     void this.keeper?.views?.clear();
     this.#connection.stop(null);
@@ -201,5 +209,10 @@ export class PageSession implements ConnectionListener {
     else this.#allowUnload = void this.#allowUnload?.();
 
     this.store.set({ status, error, pending, visitor: this.#visitor });
+
+    // Last, and from what holds now: a listener may have changed the connection, and this may do so too.
+    const visitor = this.#visitor && (this.logins.proof() === "" ? "" : this.#visitor);
+    const isRefused = this.#connection.status === "closed" && !this.#closed;
+    this.#tabs.update(isRefused ? "" : visitor, !this.#closed && (this.#isNeeded() || !!this.#visitor));
   }
 }
