@@ -6,6 +6,9 @@
 /** Begins the origins of visits with both calls. Those of the role `call` begin with a user's name instead. */
 export const PAIRED_VISIT = "/visit.";
 
+/** Begins the origins of the calls that pages make. An operator's call may name a visitor too. */
+export const PAGE_ORIGIN = "page:";
+
 /** The argument of such a call is Kvorum's, and its method need not take it. */
 export const isVisit = (origin: string): boolean =>
   origin.startsWith(PAIRED_VISIT) || origin.startsWith("visit.");

@@ -5,6 +5,7 @@ import { encodeText } from "../../client/calls/utf8.ts";
 import { readable } from "../../client/user-code.ts";
 import { isTransient } from "../../client/watch/waiting.ts";
 import { binaryString } from "../../core/bytes.ts";
+import { PAGE_ORIGIN } from "../classes/visit-calls.ts";
 import type { VisitorIdentity } from "../views/identity.ts";
 import type { GatewayCore } from "./core.ts";
 import type { Creation, Exposed } from "./exposed.ts";
@@ -64,7 +65,7 @@ export class Session {
 
   /** Identifies the calls of this visitor's page with that secret. */
   originOf(secret: string): string {
-    return `page:${this.#digestOf(secret).slice(0, 22)}`;
+    return PAGE_ORIGIN + this.#digestOf(secret).slice(0, 22);
   }
 
   /** Each visitor has keys of their own, under a name that no user of the cluster can have. */

@@ -9,7 +9,6 @@ import {
   servedContext,
 } from "../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../entries/testing.ts";
-import { anyArguments } from "../../sim/workloads/objects/any-arguments.ts";
 import { Commits } from "./storage/commits.ts";
 
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
@@ -83,7 +82,6 @@ export class Room {
 const keyspaces = {
   rooms: served(Room, {
     shards: 1,
-    schemas: anyArguments("say", "answer"),
     readOnly: ["texts", "all", "textsAfter", "firstLength", "sneak", "history"],
   }),
 };

@@ -10,7 +10,6 @@ import {
   table,
 } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
-import { anyArguments } from "../../../sim/workloads/objects/any-arguments.ts";
 import { ACCESS } from "../../classes/access.ts";
 import { codeOf, refuseNextCommit } from "../room.testkit.ts";
 import { Commits } from "../storage/commits.ts";
@@ -185,7 +184,7 @@ class Channel {
 
 const keyspaces = {
   channels: served(Channel, { shards: 1 }),
-  chats: served(Chat, { shards: 1, readOnly: ["read", "all"], schemas: anyArguments("start") }),
+  chats: served(Chat, { shards: 1, readOnly: ["read", "all"] }),
 };
 type Sim = Simulation<typeof keyspaces>;
 

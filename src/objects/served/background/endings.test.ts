@@ -11,7 +11,6 @@ import {
   table,
 } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
-import { anyArguments } from "../../../sim/workloads/objects/any-arguments.ts";
 import { ACCESS } from "../../classes/access.ts";
 import { RequestSender } from "../caller/requests.ts";
 import { WaitingList } from "../schedule/waiting-list.ts";
@@ -64,7 +63,7 @@ class Job {
 }
 
 const options = { shards: 1, endings: { _work: "_onEnded" } };
-const keyspaces = { jobs: served(Job, { ...options, schemas: anyArguments("start") }) };
+const keyspaces = { jobs: served(Job, options) };
 type Sim = Simulation<typeof keyspaces>;
 
 interface Scene extends Sim {

@@ -2,7 +2,6 @@
 import { expect, test } from "vitest";
 import { served, servedContext, table } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
-import { anyArguments } from "../../../sim/workloads/objects/any-arguments.ts";
 import { ACCESS } from "../../classes/access.ts";
 
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
@@ -45,9 +44,7 @@ class Offers {
   }
 }
 
-const keyspaces = {
-  offers: served(Offers, { shards: 1, readOnly: ["read"], schemas: anyArguments("note") }),
-};
+const keyspaces = { offers: served(Offers, { shards: 1, readOnly: ["read"] }) };
 type Sim = Simulation<typeof keyspaces>;
 type Calls = ReturnType<Sim["db"]["offers"]["get"]>["call"];
 

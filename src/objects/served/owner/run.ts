@@ -16,7 +16,7 @@ import { decodeValue } from "../../classes/encoding.ts";
 import { type CallMaker, IS_RUN, type MadeCall } from "../../classes/maker.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import type { Table, TableContext } from "../../classes/table.ts";
-import { isVisit } from "../../classes/visit-calls.ts";
+import { PAGE_ORIGIN } from "../../classes/visit-calls.ts";
 import { callContext, type Identity } from "../../state/calls/call-context.ts";
 import type { RowHome } from "../../state/originals/released.ts";
 import { contained, survivable } from "../../state/calls/floating.ts";
@@ -355,7 +355,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     const { secret } = this.host.backend;
     // An earlier release has begun this run, and stored its time (../schedule/old-data/README.md).
     if (this.startedAt < secret.since) return this.cause;
-    const isOfPage = this.caller !== undefined && this.#isPlainCall && !isVisit(this.cause);
+    const isOfPage = this.#isPlainCall && this.cause.startsWith(PAGE_ORIGIN);
     const parts = [secret.value, this.name, this.lineage, isOfPage && [currentScope()?.method, this.#stamp]];
     return binaryString(sha256(bytesOfText(JSON.stringify(parts))));
   }

@@ -5,7 +5,7 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import type { Definition } from "../../classes/definition.ts";
 import type { MethodMetrics } from "../../classes/telemetry/metrics.ts";
 import type { TracedEnd } from "../../classes/telemetry/trace.ts";
-import { isVisit } from "../../classes/visit-calls.ts";
+import { PAGE_ORIGIN } from "../../classes/visit-calls.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
 import type { DueIndex } from "../schedule/due-index.ts";
 import type { Grant } from "../capacity/pool.ts";
@@ -153,12 +153,12 @@ const TASK_BYTES = 256;
 export const callId = (origin: string, sequence: number): string => `${origin} ${sequence}`;
 
 /**
- * Throws a definite `bad-request` unless the call may reach its method. A gateway has checked a visitor's arguments, but
+ * Throws a definite `bad-request` unless the call may reach its method. A gateway has checked a page's arguments, but
  * perhaps with another build.
  */
 export function checkCall(definition: Definition, { request, origin, args }: CallTask): void {
   definition.checkMethod(request.method);
-  if (request.caller !== undefined && !isVisit(origin))
+  if (origin.startsWith(PAGE_ORIGIN))
     definition.checkVisitorCall(request.method, args!.length > NO_ARGUMENTS.length);
 }
 
