@@ -58,6 +58,10 @@ export class PageConnections implements Acceptor {
     return { state: check.isOutdated ? "outdated" : state, reason: check.problem, ...counts };
   }
 
+  get isLeaving(): boolean {
+    return this.#state !== "serving";
+  }
+
   refusalOf(handshake: Handshake): Failure | null {
     if (!isAllowedOrigin(handshake, this.core.settings.origins)) {
       const problem = originProblem(handshake);
@@ -68,7 +72,7 @@ export class PageConnections implements Acceptor {
       }
       return failure("forbidden", problem);
     }
-    if (this.#state !== "serving") return CLOSING;
+    if (this.isLeaving) return CLOSING;
     if (this.core.isStalled) return UNREACHABLE;
     if (this.#connections.size < this.core.settings.limits.totalConnections) return null;
     return failure("overloaded", "The gateway has reached limits.totalConnections.");

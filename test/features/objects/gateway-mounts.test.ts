@@ -113,6 +113,24 @@ test.each(Object.keys(SERVERS))(
   },
 );
 
+test("a leaving gateway keeps no connection alive, on which a page would come back to it", async () => {
+  const server = createServer();
+  const app = start().attach(server);
+  const url = `${await urlOf(server)}/kvorum`;
+  const agent = new Agent({ keepAlive: true });
+  onTestFinished(() => agent.destroy());
+  const isReused = async (): Promise<boolean> => {
+    const sent = request(url, { method: "OPTIONS", agent, headers: { origin: FRIEND } }).end();
+    const [response] = (await once(sent, "response")) as [IncomingMessage];
+    expect([response.statusCode, await text(response)]).toEqual([204, ""]);
+    return sent.reusedSocket;
+  };
+  expect(await isReused()).toBe(false);
+  await app.drain({ close: false });
+  expect(await isReused()).toBe(true);
+  await expect.poll(() => Object.keys(agent.freeSockets)).toEqual([]);
+});
+
 test("in Hono, the fetch handler serves calls, streams and views", async () => {
   const app = start();
   const hono = new Hono().all("/kvorum", (c) => app.fetch(c.req.raw));

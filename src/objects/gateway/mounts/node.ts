@@ -139,6 +139,9 @@ async function answer(
   if (response.destroyed) return;
   // The rest of a refused body is not read.
   if (status >= 400) response.shouldKeepAlive = false;
+  // Closing a server spares its busy connections. The page would use this one again, and so never reach another gateway.
+  if (request.httpVersionMajor === 1)
+    response.on("finish", () => connections.isLeaving && request.socket.destroySoon());
   response.writeHead(status, headers);
   if (serve === undefined) return void response.end(body);
   const socket: PageSocket = {
