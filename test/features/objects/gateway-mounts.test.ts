@@ -128,7 +128,9 @@ test("a leaving gateway keeps no connection alive, on which a page would come ba
   expect(await isReused()).toBe(false);
   await app.drain({ close: false });
   expect(await isReused()).toBe(true);
-  await expect.poll(() => Object.keys(agent.freeSockets)).toEqual([]);
+  await expect
+    .poll(() => new Promise((resolve) => server.getConnections((_error, count) => resolve(count))))
+    .toBe(0);
 });
 
 test("in Hono, the fetch handler serves calls, streams and views", async () => {
