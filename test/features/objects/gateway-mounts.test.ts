@@ -114,7 +114,7 @@ test.each(Object.keys(SERVERS))(
 );
 
 test("a leaving gateway keeps no connection alive, on which a page would come back to it", async () => {
-  const server = createServer();
+  const server = createServer({ keepAliveTimeout: 600_000 });
   const app = start().attach(server);
   const url = `${await urlOf(server)}/kvorum`;
   const agent = new Agent({ keepAlive: true });
