@@ -17,6 +17,7 @@ import { located, slotsOf } from "./patches/adoption.ts";
 import { extendsClass, parameterCount, refuseClass, refusingPrivates } from "./values/inspect.ts";
 import { unstorable } from "./values/storable.ts";
 import { isTable } from "./values/table-field.ts";
+import { allAccessorsOf } from "./values/value-classes.ts";
 
 /** What is needed of a definition. */
 export interface Recipe extends Layout {
@@ -100,8 +101,16 @@ export function construct(recipe: Recipe, context: CallContext): Initial {
   return { instance, fields, unset, transient, listsTransient: recipe.transient.length > 0 };
 }
 
-/** Gives the state its transient fields. Closures in them have the constructor's `this`, which now leads to it. */
-export function attach(graph: Graph, { instance, fields, transient, listsTransient }: Initial): void {
+/**
+ * Tells the state which accessors no field shadows, and gives it its transient fields. Closures in them have the
+ * constructor's `this`, which now leads to it.
+ */
+export function attach(graph: Graph, { instance, fields, unset, transient, listsTransient }: Initial): void {
+  const { accessors } = graph.root;
+  if (accessors !== null)
+    accessors.names = allAccessorsOf(graph.layout.Class.prototype).filter(
+      (name) => !fields.has(name) && !unset.includes(name) && !transient.has(name),
+    );
   if (transient.size === 0) return;
   const { proxy } = graph.root;
   graph.transient = transient;

@@ -3,13 +3,16 @@ import { AsyncResource } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { runInThisContext } from "node:vm";
 import { describe, expect, test, vi } from "vitest";
+import { rowText } from "../../api/objects/tables.ts";
 import { context } from "../classes/context.ts";
 import { type ClassOptions, Definition } from "../classes/definition.ts";
-import { decodeValue } from "../classes/encoding.ts";
+import { decodeValue, encodeValue } from "../classes/encoding.ts";
 import { GeneratorRun } from "../classes/generator-run.ts";
 import { applyAsync } from "../classes/object-state.testkit.ts";
 import { type Applied, ObjectState } from "../classes/object-state.ts";
 import { plainCopy } from "../classes/plain-copy.ts";
+import type { Backend } from "../served/base/backend.ts";
+import { decodeRow } from "../served/tables/catalog.ts";
 import { callContext } from "./calls/call-context.ts";
 import { revisionOf } from "./parts/revisions.ts";
 
@@ -66,6 +69,98 @@ test("a Buffer leaves a replicated state in format 1, with the digest of a Uint8
   apply(one, (self) => self.items.push(Buffer.of(1)));
   apply(other, (self) => self.items.push(Uint8Array.of(1)));
   expect(one.snapshot().replace(" AQ", "AQ")).toBe(other.snapshot());
+});
+
+describe("a stored member with the name of an accessor", () => {
+  class OldBid {
+    cents = 100;
+    euros = 1;
+  }
+  class Bid {
+    cents = 100;
+    get euros(): number {
+      return this.cents / 100;
+    }
+    set euros(euros: number) {
+      this.cents = 100 * euros;
+    }
+  }
+  class Priced {
+    top = new Bid();
+    get total(): number {
+      return this.top.cents;
+    }
+  }
+  class Lot extends Priced {
+    raise(): void {
+      this.top.euros += 1;
+    }
+    show(): unknown {
+      return [this.total, this.top.euros, Object.keys(this), { ...this.top }];
+    }
+  }
+  class OldLot {
+    top = new OldBid();
+    total = 100;
+  }
+  const [before, after] = [
+    new Definition(OldLot, { classes: { Bid: OldBid } }, { replicated: true }),
+    new Definition(Lot, { classes: { Bid } }, { replicated: true }),
+  ];
+  const stored = ObjectState.create(before, "lot").snapshot();
+  const oldBid = encodeValue([{ bid: Object.assign(new OldBid(), { euros: 7 }) }], before.classes);
+
+  test("is hidden from live and pinned proxies, and stays stored", async () => {
+    const state = ObjectState.restore(after, "lot", stored);
+    expect(state.apply("raise", "[]", CONTEXT).ok).toBe(true);
+    const shown = { result: '[200,2,["top"],{"cents":200}]' };
+    expect(state.apply("show", "[]", CONTEXT)).toMatchObject(shown);
+    expect(await state.readAsync("show", "[]", CONTEXT)).toMatchObject(shown);
+    expect(ObjectState.restore(before, "lot", state.snapshot()).view).toEqual({
+      top: { cents: 200, euros: 1 },
+      total: 100,
+    });
+  });
+
+  test("wins if it is a field that shadows the getter of a base class", () => {
+    class Fixed extends Lot {
+      constructor() {
+        super();
+        Object.defineProperty(this, "total", {
+          value: 5,
+          writable: true,
+          enumerable: true,
+          configurable: true,
+        });
+      }
+    }
+    const fixed = new Definition(Fixed, { classes: { Bid } }, { replicated: true });
+    const state = ObjectState.restore(fixed, "lot", ObjectState.create(fixed, "lot").snapshot());
+    expect({ ...state.view }).toMatchObject({ total: 5 });
+  });
+
+  test("is left out of a row, after its steps have seen it", () => {
+    const step = (row: unknown): void => {
+      const [{ bid }] = row as [{ bid: Bid }];
+      bid.cents = 100 * bid.euros;
+    };
+    const backend = { definition: { classes: after.classes, version: 2 } } as Backend;
+    expect(decodeRow(backend, { migrations: new Map([[2, step]]) }, rowText(1, oldBid))).toStrictEqual([
+      { bid: Object.assign(new Bid(), { cents: 700 }) },
+    ]);
+  });
+
+  test("is left out of a decoded value, after a schema has seen it", () => {
+    expect(decodeValue(oldBid, after.classes)).toStrictEqual([{ bid: new Bid() }]);
+    const validate = (args: unknown): { value: never } => {
+      const [{ bid }] = args as [{ bid: Bid }];
+      bid.cents = 100 * bid.euros;
+      return { value: [bid] as never };
+    };
+    const schemas = { raise: { "~standard": { version: 1, vendor: "test", validate } } } as const;
+    const converting = new Definition(Lot, { classes: { Bid }, schemas }, { replicated: true });
+    expect(converting.argumentsOf("raise", oldBid)).toStrictEqual([Object.assign(new Bid(), { cents: 700 })]);
+  });
 });
 
 test("a closure in a transient field writes to the state", () => {

@@ -136,8 +136,9 @@ export class Copier {
     if (known !== undefined && isUnchanged(known.revision, known)) return known;
     // Gives the part a revision, if it has none.
     revisionOf(value);
-    // Reads the contents directly, which is faster. But only the proxy of a byte array has its type.
-    const raw = part.kind === "bytes" ? part.proxy : part.raw;
+    // Reads the contents directly, which is faster. But only the proxy of a byte array has its type, and only a
+    // proxy leaves out what accessors hide.
+    const raw = part.kind === "bytes" || part.accessors !== null ? part.proxy : part.raw;
     const isPlain =
       Array.isArray(raw) || (part.type === "" && Object.getPrototypeOf(raw) === Object.prototype);
     const copy = this.#build(isPlain ? raw : this.#formOf(part.proxy, raw), depth, part.revision, known);

@@ -76,6 +76,14 @@ type AnySet = Set<unknown>;
 /** Stands for a missing element of a sparse array. */
 export const HOLE = Symbol("hole");
 
+export interface Accessors {
+  /** Those that win over a stored member. */
+  names: readonly unknown[];
+  readonly handler: ProxyHandler<object>;
+  /** The contents get a member with the name of an inherited one. */
+  onShadowed(): void;
+}
+
 export class Part {
   readonly tracker: Tracker;
   /** Equal on all copies. Patches name the part by it. */
@@ -96,6 +104,8 @@ export class Part {
   /** A rising number for each key, kept from the first removal on, so that an undo can restore the order. */
   ranks: Map<unknown, number> | null = null;
   nextRank = 0;
+  /** Null unless its class has getters or setters. */
+  accessors: Accessors | null = null;
 
   constructor(tracker: Tracker, id: number, kind: Kind, raw: object, proxy: object, type = "") {
     this.type = type;
@@ -114,6 +124,11 @@ export class Part {
 
   isTransient(key: unknown): boolean {
     return this.id === 0 && this.tracker.transient?.has(key) === true;
+  }
+
+  /** Whether a member that another build has stored is kept from users' code. */
+  hides(key: unknown): boolean {
+    return this.accessors?.names.includes(key) === true;
   }
 
   /** A part outside the state, with the same contents. */
@@ -155,6 +170,7 @@ export class Part {
 
   put(key: unknown, value: unknown): void {
     const { kind, raw, proxy } = this;
+    if (this.accessors !== null && !this.has(key) && (key as string) in raw) this.accessors.onShadowed();
     if (kind !== "map" && kind !== "set") return putMember(raw as Members, key as string, value);
     const put: (key: unknown, value: unknown) => unknown =
       kind === "map" ? Map.prototype.set : Set.prototype.add;

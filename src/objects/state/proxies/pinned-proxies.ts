@@ -51,14 +51,16 @@ export class PinnedProxies {
         if (key === MAKER) return this;
         if (part.id === 0 && part.tracker.layout.computed?.has(key))
           return part.tracker.layout.computed.get(key);
-        const then = this.#atKey(part, key).raw;
+        const then = part.hides(key) ? (Object.getPrototypeOf(raw) as object) : this.#atKey(part, key).raw;
         return key === "__proto__" && !Object.hasOwn(then, key)
           ? undefined
           : this.proxyOf(Reflect.get(then, key, receiver));
       },
       has: (raw, key) => key in contents(raw, key),
-      ownKeys: (raw) => Reflect.ownKeys(this.#whole(partOf(raw)!).raw),
+      ownKeys: (raw) =>
+        Reflect.ownKeys(this.#whole(partOf(raw)!).raw).filter((key) => !partOf(raw)!.hides(key)),
       getOwnPropertyDescriptor: (raw, key) => {
+        if (partOf(raw)!.hides(key)) return undefined;
         const descriptor = Object.getOwnPropertyDescriptor(contents(raw, key), key);
         if (descriptor !== undefined) descriptor.value = this.proxyOf(descriptor.value);
         return descriptor;

@@ -8,11 +8,12 @@
 import { shown, slotOf } from "../parts/old-data/old-writes.ts";
 import { ALL_KEYS } from "../calls/overlap.ts";
 import { asStored } from "../calls/scope.ts";
-import { Change, HOLE, type Members, Part, partOf, type Tracker } from "../parts/part.ts";
+import { type Accessors, Change, HOLE, type Members, Part, partOf, type Tracker } from "../parts/part.ts";
 import { isLarge, type Usage } from "../parts/usage.ts";
 import { viewOf } from "../values/binary.ts";
 import { type Kind, unstorable } from "../values/storable.ts";
 import { isTable } from "../values/table-field.ts";
+import { accessorsOf, allAccessorsOf } from "../values/value-classes.ts";
 import { ARRAY_METHODS, setElement } from "./array-methods.ts";
 
 /** Makes an empty part. `value` is the time of a date, or bytes that the part then owns. */
@@ -38,8 +39,12 @@ export function newPart(
     return part;
   }
   if (type !== "") {
-    const raw = Object.create(tracker.classes.prototypeOf(type) ?? Object.prototype) as object;
-    return new Part(tracker, id, kind, raw, new Proxy(raw, INSTANCE), type);
+    const prototype = tracker.classes.prototypeOf(type);
+    const raw = Object.create(prototype ?? Object.prototype) as object;
+    const accessors = prototype === undefined ? null : accessorsOfValueClass(prototype);
+    const part = new Part(tracker, id, kind, raw, new Proxy(raw, accessors?.handler ?? INSTANCE), type);
+    part.accessors = accessors;
+    return part;
   }
   if (kind === "object" || kind === "dictionary" || kind === "array") {
     const raw = kind === "array" ? [] : kind === "object" ? {} : (Object.create(null) as object);
@@ -56,7 +61,10 @@ export function newPart(
 /** Makes the part that stands for the instance. */
 export function newRoot(tracker: Tracker, prototype: object): Part {
   const raw = Object.create(prototype) as object;
-  const root = new Part(tracker, 0, "object", raw, new Proxy(raw, ROOT));
+  // Those of base classes win once the constructor has told which of them its fields shadow.
+  const accessors = allAccessorsOf(prototype).length === 0 ? null : newAccessors(prototype, ROOT);
+  const root = new Part(tracker, 0, "object", raw, new Proxy(raw, accessors?.handler ?? ROOT));
+  root.accessors = accessors;
   root.references = 1;
   return root;
 }
@@ -181,6 +189,44 @@ const ROOT: ProxyHandler<object> = {
     setTransient(raw, key, value) || INSTANCE.set!(raw, key, value, receiver),
   deleteProperty: (raw, key) => setTransient(raw, key, undefined) || OBJECT.deleteProperty!(raw, key),
 };
+
+/** Keeps stored members from hiding the accessors of their names. */
+const hiding = (handler: ProxyHandler<object>): ProxyHandler<object> => ({
+  get: (raw, key, receiver) =>
+    partOf(raw)!.hides(key)
+      ? Reflect.get(Object.getPrototypeOf(raw) as object, key, receiver)
+      : handler.get!(raw, key, receiver),
+  set: (raw, key, value, receiver) =>
+    partOf(raw)!.hides(key)
+      ? Reflect.set(Object.getPrototypeOf(raw) as object, key, value, receiver)
+      : handler.set!(raw, key, value, receiver),
+  ownKeys: (raw) => Reflect.ownKeys(raw).filter((key) => !partOf(raw)!.hides(key)),
+  getOwnPropertyDescriptor: (raw, key) =>
+    partOf(raw)!.hides(key) ? undefined : Reflect.getOwnPropertyDescriptor(raw, key),
+});
+
+/** The traps of `hiding` double the time to list members, so the handler gets them only with the first clash. */
+function newAccessors(prototype: object, usual: ProxyHandler<object>): Accessors {
+  const handler = { ...usual };
+  return {
+    names: accessorsOf(prototype),
+    handler,
+    onShadowed() {
+      if (handler.ownKeys === undefined) Object.assign(handler, hiding(usual));
+    },
+  };
+}
+
+const byValueClass = new WeakMap<object, Accessors | null>();
+
+function accessorsOfValueClass(prototype: object): Accessors | null {
+  if (!byValueClass.has(prototype))
+    byValueClass.set(
+      prototype,
+      accessorsOf(prototype).length === 0 ? null : newAccessors(prototype, INSTANCE),
+    );
+  return byValueClass.get(prototype)!;
+}
 
 function setTransient(raw: object, key: unknown, value: unknown): boolean {
   const root = partOf(raw)!;

@@ -44,6 +44,30 @@ export const repeatsClass = (instance: object, key: string, value: unknown): boo
   declared.has(Object.getPrototypeOf(instance) as object) &&
   value === (Object.getPrototypeOf(instance) as object).constructor;
 
+const accessors = /* @__PURE__ */ new WeakMap<object, readonly string[]>();
+
+/** The names of the prototype's own getters and setters, which win over stored members (../SPEC.md). */
+export function accessorsOf(prototype: object): readonly string[] {
+  let names = accessors.get(prototype);
+  if (names === undefined) {
+    const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
+    accessors.set(prototype, (names = members.flatMap(([name, member]) => ("get" in member ? name : []))));
+  }
+  return names;
+}
+
+/** As `accessorsOf`, with those of the base classes. */
+export const allAccessorsOf = (prototype: object | null): string[] =>
+  prototype === null || Object.getPrototypeOf(prototype) === null
+    ? []
+    : [...accessorsOf(prototype), ...allAccessorsOf(Object.getPrototypeOf(prototype) as object)];
+
+/** Removes the members of a decoded instance that would hide accessors of its class. */
+export function dropShadows(instance: object): void {
+  for (const name of accessorsOf(Object.getPrototypeOf(instance) as object))
+    Reflect.deleteProperty(instance, name);
+}
+
 export const NO_CLASSES: ValueClasses = new ValueClasses({});
 
 /** Names any declared class as it meets it, for a copy within this process. */
