@@ -27,7 +27,7 @@ const CLIENTS: Record<string, (onLost: () => void) => () => void> = {
     return () => channel.send(new Uint8Array(1));
   },
   "a page"(onClose) {
-    const socket = runtimeOf("", {}).socket("http://app.test", {
+    const socket = runtimeOf("", { transport: "websocket" }).socket("http://app.test", {
       onOpen: vi.fn(),
       onMessage: vi.fn(),
       onClose,

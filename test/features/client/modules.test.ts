@@ -11,7 +11,7 @@ function modulesOf(entry: string): string[] {
 
 test("the page's client imports nothing of the typed client, and only the gateway's protocol", () => {
   const allowed =
-    /^src\/(core\/|api\/types\/ledger\/sha256|objects\/(page|protocol)\/|entries\/|client\/(watch\/status|user-code))/;
+    /^src\/(core\/|api\/types\/ledger\/sha256|objects\/(page|protocol)\/|entries\/|client\/(watch\/status|user-code|listener-turns))/;
   expect(modulesOf("src/entries/page.ts").filter((file) => !allowed.test(file))).toEqual([]);
 });
 
