@@ -1,4 +1,5 @@
 /** Refuses the results by which a step of `migrations` would destroy data without an error. */
+import { isPlain } from "../../client/schema/canonical-json.ts";
 import { isThenable } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { refusal } from "./errors.ts";
@@ -35,6 +36,29 @@ const hasMembers = (object: object, members: readonly unknown[]): boolean => {
   return now.length === members.length && now.every((each, at) => Object.is(each, members[at]));
 };
 
+/** Marks instances while a step runs. A spread copies the mark, which tells the copy from other plain objects. */
+const CLASS_NUMBER = Symbol("class");
+
+const isInstance = (value: unknown): value is object =>
+  kindOf(value) === "[object Object]" && !isPlain(value as object) && !isTable(value);
+
+/**
+ * Returns the function that removes the marks, and gives each copy the class of its source. As plain data, a copy would
+ * lose its methods, and show pages what its `toJSON` hides.
+ */
+function markInstances(objects: Iterable<unknown>): (object: object, mayBeCopy: boolean) => void {
+  const prototypes: object[] = [];
+  for (const object of objects)
+    if (isInstance(object))
+      Reflect.set(object, CLASS_NUMBER, prototypes.push(Object.getPrototypeOf(object) as object) - 1);
+  return (object, mayBeCopy) => {
+    if (!Object.hasOwn(object, CLASS_NUMBER)) return;
+    if (mayBeCopy && isPlain(object))
+      Object.setPrototypeOf(object, prototypes[Reflect.get(object, CLASS_NUMBER) as number]!);
+    Reflect.deleteProperty(object, CLASS_NUMBER);
+  };
+}
+
 /**
  * Returns the data after the step, or the step's promise, which the caller refuses. Calls `onReshaped` if the step has
  * changed or replaced an object inside the data.
@@ -52,6 +76,7 @@ export function checkedResult(
   const inner = (onReshaped ? [...before.objects.keys()] : [])
     .filter((each): each is object => each !== old && !isTable(each) && !ArrayBuffer.isView(each))
     .map((each) => [each, membersOf(each)] as const);
+  const unmark = markInstances(before.objects.keys());
   const returned = step(old);
   if (isThenable(returned)) return returned;
   const result = returned === undefined ? old : returned;
@@ -65,6 +90,7 @@ export function checkedResult(
       );
   }
   const { objects, nans } = contentsOf(result);
+  for (const each of objects.keys()) unmark(each as object, each !== result || isInstance(old));
   // An object that is gone without a successor has only left with its field.
   const makesObjects = (): boolean =>
     [...objects.keys()].some((each) => each !== result && !before.objects.has(each));

@@ -1,8 +1,17 @@
 /** Walks over the parts of a state. All are loops, since a state may be a chain of any length. */
-import { type Members, type Part, partOf, putMember, reachable, replaceElements } from "../parts/part.ts";
+import {
+  type Members,
+  type Part,
+  partOf,
+  putMember,
+  reachable,
+  replaceElements,
+  undeclaredClassOf,
+} from "../parts/part.ts";
 import type { Work } from "../slices.ts";
 import { viewOf } from "../values/binary.ts";
 import type { Path } from "../values/storable.ts";
+import { undeclaredNames } from "../values/value-classes.ts";
 import { stepTo } from "./adoption.ts";
 
 /** A shortest path from the root to the part, for a message. Empty if there is none. */
@@ -64,5 +73,8 @@ export function* dataOf(root: Part): Work<Members> {
 
 function emptyCopy(part: Part): object {
   if (part.id === 0) return {};
-  return part.kind === "bytes" ? viewOf(part.type, part.shell() as Uint8Array) : part.shell();
+  if (part.kind === "bytes") return viewOf(part.type, part.shell() as Uint8Array);
+  const [copy, undeclared] = [part.shell(), undeclaredClassOf(part.proxy)];
+  if (undeclared !== undefined) undeclaredNames.set(copy, undeclared);
+  return copy;
 }
