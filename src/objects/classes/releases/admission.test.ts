@@ -112,6 +112,19 @@ describe.each(["served", "replicated"])("a %s class", (kind) => {
       expect(await (await start("cents name", second(toCents))).call.get("cents")).toBe(2500);
     }));
 
+  test("does not start with a step that forgets the other fields, or beside a renamed class", () =>
+    play(kind, async ({ start, run }) => {
+      class Money {
+        cents = 0;
+      }
+      await run("price name", { classes: { Money } });
+      const forgetful = second(({ price }) => ({ cents: price }));
+      await expect(start("cents name", forgetful)).rejects.toThrow("do not return name,");
+      await expect(start("cents name", { ...second(toCents), classes: { Price: Money } })).rejects.toThrow(
+        "classes drops Money",
+      );
+    }));
+
   test("starts with a step that leaves an unrelated field out", () =>
     play(kind, async ({ start, run }) => {
       await run("price");
@@ -250,6 +263,9 @@ describe("work of an earlier version", () => {
       orders = table<Order>(change === "rows" ? { migrations: { 2: converted } } : {});
       list: Order[] = [];
 
+      constructor() {
+        if (change === undefined) Reflect.set(this, "drafts", [{ price: 1 }]);
+      }
       put(order: Order): void {
         this._put(order);
       }
@@ -276,7 +292,7 @@ describe("work of an earlier version", () => {
       rows: null,
       fields: (old: Account) => ({ list: old.list.map(converted) }),
       names: (old: Account) => ({ ...old }),
-      drop: () => ({}),
+      drop: ({ list }: Account) => ({ list }),
     };
     const options = change && { version: 2, migrations: { 2: steps[change] } };
     return {
@@ -350,4 +366,49 @@ describe("work of an earlier version", () => {
     expect(adopted('[1,1,"",[],[],"#a"]', '[2,2,"",[],[],"#b"]')).toBe('[1,2,"",[],[],"#b"]');
     expect(adopted('[3,1,"",[],[],"#a"]', '[2,2,"",[],[],"#b"]')).toBe('[2,2,"",[],[],"#b"]');
   });
+});
+
+describe("an instance passes a step", () => {
+  class Bid {
+    cents = 100;
+    tags?: string[];
+  }
+  const tagged = (bid: Bid): Bid => ({ ...bid, tags: [] });
+  const lotsOf = (step?: ((bid: Bid) => object) | null, classes: object = { Bid }) => {
+    class Lot {
+      rows = table<Bid>(step ? { migrations: { 2: step as typeof tagged } } : {});
+      list: Bid[] = [];
+
+      bid(): void {
+        this.rows.set("a", new Bid());
+        this.list.push(new Bid());
+      }
+      async all(): Promise<unknown[]> {
+        return [await this.rows.get("a"), ...this.list];
+      }
+    }
+    const migrations = { 2: step ? ({ list }: Lot) => ({ list: list.map(step) }) : null };
+    return {
+      lots: served(Lot, {
+        shards: 1,
+        classes: classes as { Bid: typeof Bid },
+        ...(step !== undefined && { version: 2, migrations }),
+      }),
+    };
+  };
+
+  test.each([
+    ["with its class if it is spread", lotsOf(tagged), true],
+    ["as plain data if its fields are named", lotsOf(({ cents }) => ({ cents })), false],
+    ["with the name of a class that the build lacks", lotsOf(null, {}), true],
+  ])("%s", (_, keyspaces, isBid) =>
+    simulate({ keyspaces: lotsOf(), nodes: 1, seed: 1, faults: [] }, async ({ db, connect }) => {
+      const first = await db.lots.serve();
+      await db.lots.get("a").call.bid();
+      await first.drain();
+      await (await connect({ keyspaces })).lots.serve();
+      const all = await db.lots.get("a").call.all();
+      expect(all.map((each) => each instanceof Bid)).toEqual([isBid, isBid]);
+    }),
+  );
 });

@@ -152,13 +152,9 @@ class Build {
     const { version, migrations } = this.#site.definition;
     const change = this.#changeFrom(earlier);
     if (mayReshape(migrations, earlier.version, version)) {
-      const left = await this.#trySteps(change);
-      return (
-        left &&
-        `Its steps leave ${describe(left, "which it no longer has, and give no value to")} ${stepFor(left, version)}`
-      );
-    }
-    if (mayBeRename(change)) {
+      const problem = await this.#trySteps(change);
+      if (problem !== undefined) return problem;
+    } else if (mayBeRename(change)) {
       const step = earlier.version < version ? version : version + 1;
       const raise = step > version ? `Set version: ${step}. ` : "";
       return `It drops ${describe(change, "which is stored, and adds")} ${raise}${stepFor(change, step)}`;
@@ -172,8 +168,8 @@ class Build {
     );
   }
 
-  /** Tries the steps on stored objects, and returns a rename that they miss. A step that throws fails the load instead. */
-  async #trySteps({ dropped, added }: Change): Promise<Change | undefined> {
+  /** Tries the steps on stored objects, and says what they lose. A step that throws fails the load instead. */
+  async #trySteps({ dropped, added }: Change): Promise<string | undefined> {
     const { definition, caller } = this.#site;
     let count = 0;
     for await (const [name, stored] of this.#sample()) {
@@ -191,7 +187,16 @@ class Build {
           dropped: dropped.filter((each) => given.includes(each)),
           added: without(added, given),
         };
-        if (mayBeRename(left)) return left;
+        if (mayBeRename(left))
+          return `Its steps leave ${describe(left, "which it no longer has, and give no value to")} ${stepFor(left, definition.version)}`;
+        const reset = without(stored.graph.fields, given).filter((each) =>
+          this.#declared.fields.includes(each),
+        );
+        if (result !== undefined && reset.length > 0)
+          return (
+            `Its steps do not return ${reset.join(", ")}, which would start again from its initial value. ` +
+            "Pass the other fields on, as in ({ old, ...others }) => ({ ...others, … }). To reset a field, return its new value."
+          );
       }
       if (++count === SAMPLE) break;
     }
