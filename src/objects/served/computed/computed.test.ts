@@ -218,7 +218,6 @@ test.each<[string, Script]>([
 test(
   "dates that are given, a mention of a clock and the clocks of other code keep no result from being reused",
   play(async ({ sim, call, errors }) => {
-    const [realNow, realGetTime] = [Date.now, Date.prototype.getTime];
     // Outside a simulation, Kvorum's requests for rows read the process's clocks.
     const request = vi
       .spyOn(TableDraft.prototype, "countRead")
@@ -233,9 +232,21 @@ test(
     for (let turn = 0; turn < 3; turn++) expect(await call.derive(slow)).toBe("1/1/1970");
     await sim.sleep(5);
     clearInterval(other);
-    expect([runs, errors, Date.now, Date.prototype.getTime]).toEqual([1, [], realNow, realGetTime]);
+    expect([runs, errors]).toEqual([1, []]);
   }),
 );
+
+test("the sources are put back when the last watch has ended", async () => {
+  // A process that an earlier simulation has killed during a view leaves its watch open in the shared module.
+  const path = `${import.meta.dirname}/../../state/determinism/watch.ts?fresh`;
+  const fresh = (await import(path)) as { watchingSources: typeof watchingSources };
+  vi.spyOn(Math, "random").mockReturnValue(0.5);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const real = Math.random;
+  const during = await fresh.watchingSources(vi.fn(), () => sleep(1).then(() => Math.random));
+  await sleep(1);
+  expect([during === real, Math.random === real]).toEqual([false, true]);
+});
 
 // Outside a simulation, which replaces `Date` itself.
 test("the watch keeps the identity of Date, and notices one that was taken beforehand", async () => {
