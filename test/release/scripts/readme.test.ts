@@ -223,6 +223,7 @@ test("the README's server and page compile together", () => {
     import { gateway, type Visitor } from "kvorum-client/gateway";
     import { connectPage } from "kvorum-client/page";
     import { useView } from "kvorum-client/react";
+    import { z } from "zod";
     declare const token: string, userOf: (token: string) => Visitor, httpServer: import("node:http").Server;`;
   const blocks = blocksOf(PAGES[0]!.page).filter(({ language }) => language === "tsx");
   const code = given + blocks.map((block) => block.code).join("");
