@@ -4,7 +4,7 @@
  */
 export class ListenerTurns {
   /** Grows with each change. */
-  changes = 0;
+  #changes = 0;
   /** Those that are due, or have made a change in this round. */
   readonly #round = new Map<object, () => void>();
 
@@ -12,13 +12,13 @@ export class ListenerTurns {
   tell<L extends object>(listeners: ReadonlySet<L>, run: (listener: L) => void): void {
     const round = this.#round;
     const isRunning = round.size > 0;
-    this.changes++;
+    this.#changes++;
     for (const listener of listeners) round.set(listener, () => listeners.has(listener) && run(listener));
     if (isRunning) return;
     for (const [listener, turn] of round) {
-      const { changes } = this;
+      const changes = this.#changes;
       turn();
-      if (changes === this.changes) round.delete(listener);
+      if (changes === this.#changes) round.delete(listener);
     }
     round.clear();
   }

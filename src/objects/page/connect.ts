@@ -57,7 +57,7 @@ function reference(session: PageSession, address: Address): PageObject {
   const snapshot = (): ObjectSnapshot => find()?.store.value ?? NOT_OPEN;
   const watch: PageObject["subscribe"] = (listener) =>
     session.hold(address, ({ store }) => store.listeners, listener);
-  const subscribe: PageObject["subscribe"] = (listener) => watch(onNews(listener, snapshot(), "pending"));
+  const subscribe: PageObject["subscribe"] = (listener) => watch(onNews(listener, snapshot, "pending"));
 
   return withFields<Omit<PageObject, keyof ObjectSnapshot> & ListActions & PlaceholderSupport>({
     "~predict": (view) => find()?.predictions.applyTo(view) ?? view,
@@ -114,7 +114,7 @@ export function connectPage<App extends AppType>(url = "/kvorum", options: PageO
     keyspaces,
     snapshot: () => session.store.value,
     subscribe: (listener: (snapshot: PageSnapshot) => void) =>
-      session.subscribe(onNews(listener, session.store.value)),
+      session.subscribe(onNews(listener, () => session.store.value)),
     reconnect: () => session.reconnect(),
     clearKeptCalls: async () => session.keeper?.clear(),
     close: () => session.close(),

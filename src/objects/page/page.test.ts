@@ -673,6 +673,21 @@ test("pending runs the listeners of the connection, unless they have called, and
   expect([sent("call").length, counts.slice(-3), listener.mock.calls]).toEqual([2, [2, 1, 0], []]);
 });
 
+test("a listener of the connection hears of pending again once its own call has ended", async () => {
+  const { page, list, welcome, say } = scene();
+  const counts: number[] = [];
+  let hasCalled = false;
+  page.subscribe(({ status, pending }) => {
+    counts.push(pending);
+    if (status === "live" && !hasCalled) hasCalled = Boolean(list.call.add(1));
+  });
+  await welcome();
+  await say(result(1));
+  void list.call.add(2);
+  await say(result(2));
+  expect(counts.slice(-2)).toEqual([1, 0]);
+});
+
 test("the listeners of many objects call one after another", async () => {
   const { page, welcome, say } = scene();
   const ids = Array.from({ length: 20 }, (_, at) => at + 1);

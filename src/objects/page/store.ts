@@ -11,20 +11,24 @@ const isSame = <T extends object>(next: T, old: T, ignored?: string): boolean =>
   );
 
 /**
- * Runs a program's listener if a field other than `ignored` differs from what it was last `told`. Once it has made a
- * call, it ignores `pending`, or the end of each call would make it call again.
+ * Runs a program's listener if a field other than `ignored` differs from what it was last told. While its own calls are
+ * pending, it ignores their number, or the end of each call would make it call again.
  */
-export const onNews =
-  <T extends object>(listener: (value: T) => unknown, told: T, ignored?: "pending") =>
-  (value: T): unknown => {
-    if (isSame(value, told, ignored)) return undefined;
-    const { changes } = turns;
-    try {
-      return listener((told = value));
-    } finally {
-      if (changes !== turns.changes) ignored = "pending";
-    }
+export const onNews = <T extends { readonly pending: number }>(
+  listener: (value: T) => unknown,
+  read: () => T,
+  ignored?: "pending",
+): ((value: T) => unknown) => {
+  let told = read();
+  let hasCalled: boolean;
+  return (value) => {
+    hasCalled &&= value.pending > told.pending;
+    if (isSame(value, told, hasCalled ? "pending" : ignored)) return undefined;
+    const result = listener((told = value));
+    hasCalled = read().pending > value.pending;
+    return result;
   };
+};
 
 export class Store<T extends object> {
   declare value: T;
