@@ -36,27 +36,36 @@ const hasMembers = (object: object, members: readonly unknown[]): boolean => {
   return now.length === members.length && now.every((each, at) => Object.is(each, members[at]));
 };
 
-/** Marks instances while a step runs. A spread copies the mark, which tells the copy from other plain objects. */
-const CLASS_NUMBER = Symbol("class");
+/** The fields of an instance that its `toJSON` keeps from pages. */
+function hiddenFieldsOf(instance: { toJSON(): unknown }): string[] {
+  const fields = Object.keys(instance);
+  try {
+    const shown = Object(instance.toJSON()) as object;
+    return fields.filter((field) => !(field in shown));
+  } catch {
+    // It is written for the new shape, and may hide any.
+    return fields;
+  }
+}
 
-const isInstance = (value: unknown): value is object =>
-  kindOf(value) === "[object Object]" && !isPlain(value as object) && !isTable(value);
+const hasToJson = (value: unknown): value is { toJSON(): unknown } =>
+  kindOf(value) === "[object Object]" && !isPlain(value as object) && "toJSON" in (value as object);
 
-/**
- * Returns the function that removes the marks, and gives each copy the class of its source. As plain data, a copy would
- * lose its methods, and show pages what its `toJSON` hides.
- */
-function markInstances(objects: Iterable<unknown>): (object: object, mayBeCopy: boolean) => void {
-  const prototypes: object[] = [];
-  for (const object of objects)
-    if (isInstance(object))
-      Reflect.set(object, CLASS_NUMBER, prototypes.push(Object.getPrototypeOf(object) as object) - 1);
-  return (object, mayBeCopy) => {
-    if (!Object.hasOwn(object, CLASS_NUMBER)) return;
-    if (mayBeCopy && isPlain(object))
-      Object.setPrototypeOf(object, prototypes[Reflect.get(object, CLASS_NUMBER) as number]!);
-    Reflect.deleteProperty(object, CLASS_NUMBER);
-  };
+/** Finds a new plain object with most fields of an instance that is gone, and one that its `toJSON` hides. */
+function leakIn(gone: readonly unknown[], made: readonly object[]): string | undefined {
+  const samples = new Map(
+    gone.filter(hasToJson).map((each) => [Object.getPrototypeOf(each) as object, each]),
+  );
+  for (const instance of samples.values()) {
+    const [fields, hidden] = [Object.keys(instance), hiddenFieldsOf(instance)];
+    for (const object of made) {
+      const copied = fields.filter((field) => Object.hasOwn(object, field));
+      const leaked = copied.find((field) => hidden.includes(field));
+      if (leaked !== undefined && 2 * copied.length > fields.length)
+        return `turned an instance of ${instance.constructor.name} into plain data, in which pages would see ${leaked}`;
+    }
+  }
+  return undefined;
 }
 
 /**
@@ -76,7 +85,6 @@ export function checkedResult(
   const inner = (onReshaped ? [...before.objects.keys()] : [])
     .filter((each): each is object => each !== old && !isTable(each) && !ArrayBuffer.isView(each))
     .map((each) => [each, membersOf(each)] as const);
-  const unmark = markInstances(before.objects.keys());
   const returned = step(old);
   if (isThenable(returned)) return returned;
   const result = returned === undefined ? old : returned;
@@ -90,7 +98,16 @@ export function checkedResult(
       );
   }
   const { objects, nans } = contentsOf(result);
-  for (const each of objects.keys()) unmark(each as object, each !== result || isInstance(old));
+  // The fields of an object may take in those of an instance, since no page gets them as a whole.
+  const made = [...objects.keys()].filter(
+    (each): each is object =>
+      !before.objects.has(each) && isPlain(each as object) && (each !== result || hasToJson(old)),
+  );
+  const leak = leakIn(
+    [...before.objects.keys()].filter((each) => !objects.has(each)),
+    made,
+  );
+  if (leak !== undefined) throw refuse(leak, "Change the instance in place, or copy it with plainCopy.");
   // An object that is gone without a successor has only left with its field.
   const makesObjects = (): boolean =>
     [...objects.keys()].some((each) => each !== result && !before.objects.has(each));

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { z } from "zod";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
-import { context, replicated, served, servedContext, table } from "../../../entries/client.ts";
+import { context, plainCopy, replicated, served, servedContext, table } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
 import { ACCESS } from "../access.ts";
@@ -371,9 +371,14 @@ describe("work of an earlier version", () => {
 describe("an instance passes a step", () => {
   class Bid {
     cents = 100;
+    card = "secret";
     tags?: string[];
+
+    toJSON(): object {
+      return { cents: this.cents };
+    }
   }
-  const tagged = (bid: Bid): Bid => ({ ...bid, tags: [] });
+  const tagged = (bid: Bid): Bid => Object.assign(plainCopy(bid), { tags: [] });
   const lotsOf = (step?: ((bid: Bid) => object) | null, classes: object = { Bid }) => {
     class Lot {
       rows = table<Bid>(step ? { migrations: { 2: step as typeof tagged } } : {});
@@ -387,7 +392,7 @@ describe("an instance passes a step", () => {
         return [await this.rows.get("a"), ...this.list];
       }
     }
-    const migrations = { 2: step ? ({ list }: Lot) => ({ list: list.map(step) }) : null };
+    const migrations = { 2: step ? ({ list }: Lot) => ({ list: list.map((bid) => step(bid)) }) : null };
     return {
       lots: served(Lot, {
         shards: 1,
@@ -397,18 +402,28 @@ describe("an instance passes a step", () => {
     };
   };
 
-  test.each([
-    ["with its class if it is spread", lotsOf(tagged), true],
-    ["as plain data if its fields are named", lotsOf(({ cents }) => ({ cents })), false],
-    ["with the name of a class that the build lacks", lotsOf(null, {}), true],
-  ])("%s", (_, keyspaces, isBid) =>
-    simulate({ keyspaces: lotsOf(), nodes: 1, seed: 1, faults: [] }, async ({ db, connect }) => {
+  /** Resolves to whether the row and the element are bids, or to the message of a refusal. */
+  async function afterDeploy(keyspaces: ReturnType<typeof lotsOf>): Promise<unknown> {
+    let outcome: unknown;
+    await simulate({ keyspaces: lotsOf(), nodes: 1, seed: 1, faults: [] }, async ({ db, connect }) => {
       const first = await db.lots.serve();
       await db.lots.get("a").call.bid();
       await first.drain();
-      await (await connect({ keyspaces })).lots.serve();
-      const all = await db.lots.get("a").call.all();
-      expect(all.map((each) => each instanceof Bid)).toEqual([isBid, isBid]);
-    }),
-  );
+      await (await connect({ keyspaces })).lots.serve({ onError() {} });
+      outcome = await db.lots
+        .get("a")
+        .call.all()
+        .then((all) => all.map((each) => each instanceof Bid), String);
+    });
+    return outcome;
+  }
+
+  const refused = expect.stringContaining("Bid into plain data, in which pages would see card") as unknown;
+  test.each([
+    ["with its class in a plainCopy", lotsOf(tagged), [true, true]],
+    ["as plain data without what toJSON hides", lotsOf(({ cents }) => ({ cents })), [false, false]],
+    ["with the name of a class that the build lacks", lotsOf(null, {}), [true, true]],
+    ["unless it is spread", lotsOf((bid) => ({ ...bid, tags: [] })), refused],
+    ["unless it is cloned", lotsOf((bid) => structuredClone(bid)), refused],
+  ])("%s", async (_, keyspaces, expected) => expect(await afterDeploy(keyspaces)).toEqual(expected));
 });
