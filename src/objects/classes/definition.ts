@@ -26,7 +26,7 @@ import {
   valueClassesOf,
 } from "../state/values/inspect.ts";
 import { unstorable, utf8Length } from "../state/values/storable.ts";
-import { dropShadows, type ValueClass, type ValueClasses } from "../state/values/value-classes.ts";
+import type { ValueClass, ValueClasses } from "../state/values/value-classes.ts";
 import { computedMethod } from "./computed.ts";
 import { DEFAULT_MAX_ARGUMENT_BYTES, decodeValue, encodeArguments, tooLarge } from "./encoding.ts";
 import { type Declared, declaredIn, membersOfClass } from "./outline.ts";
@@ -386,18 +386,13 @@ export class Definition<T extends object = object> {
   argumentsOf(method: string, text: string): unknown[] | Promise<unknown[]> {
     const limit = this.maxArgumentBytes;
     if (text.length * 3 > limit && utf8Length(text) > limit) throw tooLarge("arguments", limit);
-    const schema = this.#schemas.get(method);
-    const instances: object[] = [];
-    const args = decodeValue(text, this.classes, true, schema && ((each) => instances.push(each)));
+    const args = decodeValue(text, this.classes, true);
     if (!Array.isArray(args)) throw unstorable("The arguments of a call are an array.", []);
+    const schema = this.#schemas.get(method);
     if (schema === undefined) return args;
-    const converted = (output: unknown): unknown[] => {
-      instances.forEach(dropShadows);
-      return argumentsIn(output);
-    };
     try {
       const output = validate(schema, args);
-      return output instanceof Promise ? output.then(converted, refuseInvalid) : converted(output);
+      return output instanceof Promise ? output.then(argumentsIn, refuseInvalid) : argumentsIn(output);
     } catch (thrown) {
       return refuseInvalid(thrown);
     }

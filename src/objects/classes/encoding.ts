@@ -35,7 +35,6 @@ import {
   utf8Length,
 } from "../state/values/storable.ts";
 import {
-  dropShadows,
   NO_CLASSES,
   repeatsClass,
   undeclaredNames,
@@ -63,31 +62,20 @@ export const encodeValue = (value: unknown, classes = NO_CLASSES): string =>
 
 /**
  * Decodes arguments or a result. Without `classes`, instances become plain objects. Throws a definite
- * `invalid-value`, also for an instance of none of the `classes` if `isStrict`. Code that converts old data needs all its
- * members, so it collects the instances with `onInstance`, and calls `dropShadows` afterwards.
+ * `invalid-value`, also for an instance of none of the `classes` if `isStrict`.
  */
-export function decodeValue(
-  text: string,
-  classes = NO_CLASSES,
-  isStrict = false,
-  onInstance = dropShadows,
-): unknown {
+export function decodeValue(text: string, classes = NO_CLASSES, isStrict = false): unknown {
   if (text === UNDEFINED_TEXT) return undefined;
   try {
     const json: unknown = JSON.parse(text);
     if (text.length > MAX_TEXT_DEPTH && isDeeper(json, MAX_TEXT_DEPTH)) throw new Error("it is too deep");
-    return text.includes("$") ? revived(json, classes, isStrict, onInstance) : json;
+    return text.includes("$") ? revived(json, classes, isStrict) : json;
   } catch (error) {
     throw unstorable(`The encoded value cannot be read: ${(error as Error).message}`, []);
   }
 }
 
-export function revived(
-  json: unknown,
-  classes: ValueClasses,
-  isStrict: boolean,
-  onInstance = dropShadows,
-): unknown {
+export function revived(json: unknown, classes: ValueClasses, isStrict: boolean): unknown {
   return restored(json, (tag, contents) => {
     if (tag === "$bytes" && typeof contents === "string")
       return viewOf(markedType(contents), bytesOfBase64(contents));
@@ -95,13 +83,10 @@ export function revived(
       return viewOf(String(contents[0]), bytesOfBase64(contents[1] as string));
     const { class: name, fields } = (contents ?? {}) as Record<string, unknown>;
     if (tag !== "$map" || typeof name !== "string") return undefined;
-    const instance = revived(fields, classes, isStrict, onInstance);
+    const instance = revived(fields, classes, isStrict);
     if (typeof instance !== "object" || instance === null || !isPlain(instance)) return undefined;
     const prototype = classes.prototypeOf(name);
-    if (prototype !== undefined) {
-      onInstance(Object.setPrototypeOf(instance, prototype) as object);
-      return instance;
-    }
+    if (prototype !== undefined) return Object.setPrototypeOf(instance, prototype) as object;
     if (isStrict) throw new Error(`the option classes lacks ${name}`);
     undeclaredNames.set(instance, name);
     return instance;

@@ -3,16 +3,13 @@ import { AsyncResource } from "node:async_hooks";
 import { randomUUID } from "node:crypto";
 import { runInThisContext } from "node:vm";
 import { describe, expect, test, vi } from "vitest";
-import { rowText } from "../../api/objects/tables.ts";
 import { context } from "../classes/context.ts";
 import { type ClassOptions, Definition } from "../classes/definition.ts";
-import { decodeValue, encodeValue } from "../classes/encoding.ts";
+import { decodeValue } from "../classes/encoding.ts";
 import { GeneratorRun } from "../classes/generator-run.ts";
 import { applyAsync } from "../classes/object-state.testkit.ts";
 import { type Applied, ObjectState } from "../classes/object-state.ts";
 import { plainCopy } from "../classes/plain-copy.ts";
-import type { Backend } from "../served/base/backend.ts";
-import { decodeRow } from "../served/tables/catalog.ts";
 import { callContext } from "./calls/call-context.ts";
 import { revisionOf } from "./parts/revisions.ts";
 
@@ -81,9 +78,6 @@ describe("a stored member with the name of an accessor", () => {
     get euros(): number {
       return this.cents / 100;
     }
-    set euros(euros: number) {
-      this.cents = 100 * euros;
-    }
   }
   class Priced {
     top = new Bid();
@@ -93,7 +87,7 @@ describe("a stored member with the name of an accessor", () => {
   }
   class Lot extends Priced {
     raise(): void {
-      this.top.euros += 1;
+      this.top.cents += 100;
     }
     show(): unknown {
       return [this.total, this.top.euros, Object.keys(this), { ...this.top }];
@@ -108,7 +102,6 @@ describe("a stored member with the name of an accessor", () => {
     new Definition(Lot, { classes: { Bid } }, { replicated: true }),
   ];
   const stored = ObjectState.create(before, "lot").snapshot();
-  const oldBid = encodeValue([{ bid: Object.assign(new OldBid(), { euros: 7 }) }], before.classes);
 
   test("is hidden from live and pinned proxies, and stays stored", async () => {
     const state = ObjectState.restore(after, "lot", stored);
@@ -139,27 +132,21 @@ describe("a stored member with the name of an accessor", () => {
     expect({ ...state.view }).toMatchObject({ total: 5 });
   });
 
-  test("is left out of a row, after its steps have seen it", () => {
-    const step = (row: unknown): void => {
-      const [{ bid }] = row as [{ bid: Bid }];
-      bid.cents = 100 * bid.euros;
-    };
-    const backend = { definition: { classes: after.classes, version: 2 } } as Backend;
-    expect(decodeRow(backend, { migrations: new Map([[2, step]]) }, rowText(1, oldBid))).toStrictEqual([
-      { bid: Object.assign(new Bid(), { cents: 700 }) },
-    ]);
-  });
-
-  test("is left out of a decoded value, after a schema has seen it", () => {
-    expect(decodeValue(oldBid, after.classes)).toStrictEqual([{ bid: new Bid() }]);
-    const validate = (args: unknown): { value: never } => {
-      const [{ bid }] = args as [{ bid: Bid }];
-      bid.cents = 100 * bid.euros;
-      return { value: [bid] as never };
-    };
-    const schemas = { raise: { "~standard": { version: 1, vendor: "test", validate } } } as const;
-    const converting = new Definition(Lot, { classes: { Bid }, schemas }, { replicated: true });
-    expect(converting.argumentsOf("raise", oldBid)).toStrictEqual([Object.assign(new Bid(), { cents: 700 })]);
+  test("wins beside a setter, which may stand for a renamed field", () => {
+    class Renamed {
+      _cents = 0;
+      get cents(): number {
+        return this._cents;
+      }
+      set cents(cents: number) {
+        this._cents = cents;
+      }
+    }
+    class NextLot {
+      top = new Renamed();
+    }
+    const renamed = new Definition(NextLot, { classes: { Bid: Renamed } }, { replicated: true });
+    expect(ObjectState.restore(renamed, "lot", stored).view.top.cents).toBe(100);
   });
 });
 

@@ -15,7 +15,6 @@ import { refusal } from "../../state/errors.ts";
 import { contentsOf } from "../../state/originals/contents.ts";
 import { stepsFor } from "../../state/steps.ts";
 import { utf8Length } from "../../state/values/storable.ts";
-import { dropShadows } from "../../state/values/value-classes.ts";
 import type { Backend } from "../base/backend.ts";
 import { badRequest, entriesOf } from "./order.ts";
 
@@ -140,12 +139,8 @@ export function decodeRow(
   text: string,
 ): unknown {
   const { classes } = definition;
-  if (migrations === undefined || versionOfRow(text) >= definition.version)
-    return decodeValue(valueInRow(text), classes);
-  const instances: object[] = [];
-  const whole = (encoded: string): unknown =>
-    decodeValue(encoded, classes, false, (each) => instances.push(each));
-  let row = whole(valueInRow(text));
+  let row = decodeValue(valueInRow(text), classes);
+  if (migrations === undefined || versionOfRow(text) >= definition.version) return row;
   for (const [at, { run }] of stepsFor(
     "A row",
     migrations,
@@ -153,12 +148,11 @@ export function decodeRow(
     definition.version,
   ).entries()) {
     // A step must not change a default that an earlier one gives to all rows.
-    if (at > 0) row = whole(encodeValue(row, classes));
+    if (at > 0) row = decodeValue(encodeValue(row, classes), classes);
     const returned = synchronous(run(row), () =>
       badRequest("The migration of a table returned a promise, but it cannot await."),
     );
     if (returned !== undefined) row = returned;
   }
-  instances.forEach(dropShadows);
   return row;
 }

@@ -104,7 +104,7 @@ export class Part {
   /** A rising number for each key, kept from the first removal on, so that an undo can restore the order. */
   ranks: Map<unknown, number> | null = null;
   nextRank = 0;
-  /** Null unless its class has getters or setters. */
+  /** Null unless its class has getters without setters. */
   accessors: Accessors | null = null;
 
   constructor(tracker: Tracker, id: number, kind: Kind, raw: object, proxy: object, type = "") {

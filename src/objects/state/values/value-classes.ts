@@ -46,12 +46,15 @@ export const repeatsClass = (instance: object, key: string, value: unknown): boo
 
 const accessors = /* @__PURE__ */ new WeakMap<object, readonly string[]>();
 
-/** The names of the prototype's own getters and setters, which win over stored members (../SPEC.md). */
+/** The names of the prototype's own getters that have no setter. They win over stored members (../SPEC.md). */
 export function accessorsOf(prototype: object): readonly string[] {
   let names = accessors.get(prototype);
   if (names === undefined) {
     const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
-    accessors.set(prototype, (names = members.flatMap(([name, member]) => ("get" in member ? name : []))));
+    accessors.set(
+      prototype,
+      (names = members.flatMap(([name, member]) => (member.get && !member.set ? name : []))),
+    );
   }
   return names;
 }
@@ -61,12 +64,6 @@ export const allAccessorsOf = (prototype: object | null): string[] =>
   prototype === null || Object.getPrototypeOf(prototype) === null
     ? []
     : [...accessorsOf(prototype), ...allAccessorsOf(Object.getPrototypeOf(prototype) as object)];
-
-/** Removes the members of a decoded instance that would hide accessors of its class. */
-export function dropShadows(instance: object): void {
-  for (const name of accessorsOf(Object.getPrototypeOf(instance) as object))
-    Reflect.deleteProperty(instance, name);
-}
 
 export const NO_CLASSES: ValueClasses = new ValueClasses({});
 
