@@ -437,13 +437,13 @@ test("a trigger follows rows from an array into a table, through a rename, and o
   simulate({ keyspaces: {}, nodes: 1, seed: 1, faults: [] }, async ({ connect }) => {
     const releases: [
       fields: () => object,
-      step: (old: { log: string[]; rows: unknown }) => object,
+      step: (old: { log: string[]; takes: number; rows: unknown }) => object,
       log: string[],
     ][] = [
       [() => ({ rows: [1, 2] }), (old) => old, []],
       [() => ({ rows: table(TRIGGER) }), (old) => old, ["+1", "+2"]],
-      [() => ({ renamed: table(TRIGGER) }), ({ log, rows }) => ({ log, renamed: rows }), []],
-      [() => ({}), ({ log }) => ({ log }), ["-1", "-2"]],
+      [() => ({ renamed: table(TRIGGER) }), ({ rows, ...others }) => ({ ...others, renamed: rows }), []],
+      [() => ({}), ({ log, takes }) => ({ log, takes }), ["-1", "-2"]],
     ];
     for (const [at, [fields, step, log]] of releases.entries()) {
       class Release {
