@@ -98,7 +98,7 @@ export function checkedResult(
       );
   }
   const { objects, nans } = contentsOf(result);
-  // The fields of an object may take in those of an instance, since no page gets them as a whole.
+  // The result itself counts only if it replaces an instance, as in a row. Otherwise it may be the object's own fields.
   const made = [...objects.keys()].filter(
     (each): each is object =>
       !before.objects.has(each) && isPlain(each as object) && (each !== result || hasToJson(old)),

@@ -35,7 +35,8 @@ export function reportLateChange(layout: Reporter, what: string): void {
     changing,
     layout,
     problem,
-    "Await what a method starts, and look the object up in the call that changes it. If the change is not meant to be stored, store a plainCopy.",
+    "Await what a method starts, and look the object up in the call that changes it. " +
+      "If the change is not meant to be stored, store a plainCopy.",
   );
 }
 
