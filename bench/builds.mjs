@@ -66,6 +66,8 @@ const ALL_LOADS = {
   "256 connections": { clients: 256 },
   "64 connections, 16 in a pipeline": { clients: 64, pipeline: 16 },
   "reads, 64 connections": { clients: 64, kind: "read" },
+  "reads, 16 in a pipeline": { clients: 64, kind: "read", pipeline: 16 },
+  "reads, 1 connection": { clients: 1, kind: "read" },
   "reads beside writes, 64 connections": { clients: 64, kind: "read", beside: 16 },
 };
 const LOADS = chosenNames(Object.keys(ALL_LOADS), flags.only);

@@ -195,7 +195,8 @@ async function countLost(cluster, clients) {
 
 /** @param {number} delay */
 async function measure(delay) {
-  const cluster = new Cluster({ nodes: 3, port: flags.port, flags: ["--advertise-host", RELAY_HOST] });
+  const options = ["--advertise-host", RELAY_HOST, "--raft-lease", "true"];
+  const cluster = new Cluster({ nodes: 3, port: flags.port, flags: options });
   cluster.nodes = cluster.nodes.map((node) => ({ ...node, host: RELAY_HOST }));
   const relays = await Promise.all(cluster.nodes.map(({ peer }) => startRelay(peer, delay)));
   await cluster.start();

@@ -46,6 +46,7 @@ export class Regions extends ClientTrial {
         nodes: 6,
         siteOf: (host) => ({ zone: zoneOf(host), ...(host === "n6" && { mesh: "proxy" }) }),
         placement: { leadersFollowWrites: false },
+        raft: { lease: true },
       },
       (["raft", "chain", "gossip"] as const).map((name) => ({ name, replication: name, shards: 8 })),
     );
@@ -130,6 +131,7 @@ Complete nodes and typed clients run in virtual time. The east has three nodes. 
 proxy and the clients. A round trip takes ${2 * ONE_WAY_MS} ms between the regions and ${2 * NEAR_MS} ms
 within a region. Each keyspace has eight shards with three replicas each, and every shard has a replica in
 both regions. Leaders stay spread over both regions, because \`placement.leadersFollowWrites\` is off.
+\`raft.lease\` is on, so linearizable reads need no confirmation by a majority.
 
 The table gives the mean latency in milliseconds, for ${CLIENTS} clients with ${KEYS} keys each.
 

@@ -404,3 +404,41 @@ groups:
           description: >-
             `kvorum queue peek QUEUE --state dead` shows why, and `kvorum queue retry QUEUE --all` starts
             them over.
+
+      - alert: KvorumGroupHeld
+        expr: max by (cluster, keyspace, queue) (kvorum_queue_held_groups) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Dead letters hold up {{ $value }} of the groups in {{ $labels.queue }}.
+          description: >-
+            `kvorum queue peek QUEUE --state dead` shows them. A group goes on after `kvorum queue retry
+            QUEUE ID`, or without its job after `kvorum queue remove QUEUE ID`.
+
+      - alert: KvorumJobHangs
+        expr: max by (cluster, keyspace, queue) (kvorum_queue_oldest_active_age_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A job in {{ $labels.queue }} has been running for {{ $value | humanizeDuration }}.
+          description: >-
+            Its group or schedule waits for it. `kvorum queue peek QUEUE` names the job. Restart its worker,
+            and give that a `timeLimit`. If jobs take this long, raise the threshold.
+
+      - alert: KvorumOutboxStalled
+        expr: max by (cluster, table, queue) (kvorum_outbox_lag_seconds) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A row of {{ $labels.table }} has waited {{ $value | humanizeDuration }} for {{ $labels.queue }}.
+          description: No relay serves the queue, or it fails, or its `onEnqueued` hangs. See the relay's log.
+
+      - alert: KvorumOutboxRefusesRows
+        expr: max by (cluster, table, queue) (kvorum_outbox_refused_rows) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.queue }} refuses {{ $value }} of the rows in {{ $labels.table }}."
+          description: >-
+            They hold up their groups. Their column `error` says why. Fix the cause and set it to NULL, or
+            delete the rows.

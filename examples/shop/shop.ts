@@ -26,8 +26,8 @@ export interface Addresses {
   readonly schema: string;
 }
 
-/** However often its worker is killed, a job is tried again soon. */
-const defaults = { attempts: 1000, backoff: 200, maxBackoff: 1000 };
+/** After its worker is killed, a job is tried again soon. */
+const defaults = { backoff: 200, maxBackoff: 1000 };
 
 const keyspaces = {
   steps: queue<Order>({ defaults }),

@@ -3,8 +3,8 @@ import { MAX_OPERATION_BYTES } from "../../src/core/sizes.ts";
 import { MAX_MATCHED_BYTES } from "../../src/data/commands/shard-channels.ts";
 import { MAX_PATTERN_BYTES, MAX_SEARCHED_TOKENS } from "../../src/data/engine/arguments/glob.ts";
 import type { CommandSpec } from "../../src/data/engine/contract.ts";
-import { MAX_ELEMENTS } from "../../src/data/engine/keys/elements.ts";
 import {
+  MAX_ELEMENTS,
   ELEMENT_BYTES,
   MAX_ENTRY_BYTES,
   MAX_LOADED_BYTES,
@@ -18,11 +18,22 @@ import { mergingCommand } from "../../src/data/merging/commands.ts";
 import { allCommands, publicCommands } from "../../src/data/shard/command-table.ts";
 import { pageOf, table } from "./markdown.ts";
 
+/** The typed client never sends these, so pages need not load their ids. The compiler refuses a call of one. */
+const NEVER_SENT = new Set(
+  `substr lcs getbit bitcount bitpos expiretime pexpiretime hstrlen hkeys hvals hrandfield srandmember
+  sintercard bitfield_ro pfcount sort_ro zrandmember zrevrange zintercard geohash georadius_ro
+  georadiusbymember_ro httl hpttl hexpiretime hpexpiretime setnx setex psetex getset getdel getex msetnx
+  setrange setbit incrbyfloat unlink expireat pexpireat hmset hincrbyfloat smove bitfield bitop pfadd
+  pfmerge lpushx rpushx rpoplpush linsert lmpop zmpop zrangestore geosearchstore georadius georadiusbymember
+  brpoplpush bzmpop xsetid xclaim hexpire hpexpire hexpireat hpexpireat hpersist hgetex hsetex hgetdel xdelex
+  xackdel xnack delex delifeq msetex increx`.split(/\s+/),
+);
+
 /** `api/command-ids.ts`. */
 export function clientTable(): string {
   const rows = (access: CommandSpec["access"]): string =>
     allCommands
-      .filter((spec) => spec.forClients && spec.access === access)
+      .filter((spec) => spec.forClients && !NEVER_SENT.has(spec.name) && spec.access === access)
       .map(({ name, id }) => `  ${/^[a-z_]+$/.test(name) ? name : `"${name}"`}: ${id},`)
       .join("\n");
   return `/** Written by \`npm run generate\` from the descriptors: what the typed client knows of commands, without their code. */
@@ -139,7 +150,7 @@ in the following table is refused with \`too-large\` before it writes anything.
 | reply of a command or a transaction | ${mib(MAX_REPLY_BYTES)}, counting ${ELEMENT_BYTES} bytes for each element |
 | reply from another node, or to the typed client | ${mib(MAX_OPERATION_BYTES)} |
 | reply of a transaction | ${count(MAX_REPLY_ELEMENTS)} elements |
-| a range or a sample ("too many elements") | ${count(MAX_ELEMENTS)} elements |
+| a range or a sample ("too many elements") | ${count(MAX_ELEMENTS)} elements; [fewer](limits.md#memory-of-requests) in a write, transaction or script, or on a small heap |
 | a range of a list, sorted set or stream | 64 MiB |
 | writes of a transaction's commands that write a \`value\` or \`collection\` | ${mib(MAX_WRITTEN_BYTES)} |
 | a pattern of \`KEYS\`, \`MATCH\`, \`PSUBSCRIBE\`, … | ${MAX_PATTERN_BYTES / 1024} KiB, and ${MAX_SEARCHED_TOKENS} characters between two stars |

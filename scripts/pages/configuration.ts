@@ -50,12 +50,12 @@ matters only in names and paths. An ambiguous value is refused, with a message t
 | value | accepted | refused |
 |---|---|---|
 | number | \`20000\`, \`20_000\`, \`2e4\` | \`20.000\`, \`20,000\` (20 or 20000?), \`0644\` (octal?) |
-| duration | \`750ms\`, \`5s\`, \`1.5 sec\`, \`1min\`, \`1m30s\`, \`2h\`, \`PT5S\` | \`1.500s\`, \`1,5s\` |
+| duration | \`750ms\`, \`5s\`, \`1.5 sec\`, \`1min\`, \`1m30s\`, \`2h\`, \`PT5S\` | \`600\` (s or ms?), \`1M\` (months?), \`1.500s\`, \`1,5s\` |
 | size | \`1048576\`, \`64MB\`, \`64 MiB\`, \`64m\` | \`1.000 MB\` |
 | switch | \`true\`, \`yes\`, \`on\`, \`1\`; \`false\`, \`no\`, \`off\`, \`0\` | |
 | address | \`host:port\`, \`[::1]:7412\`, \`tcp://host:7412\` | \`::1:7412\` |
 
-- A duration without a unit is in milliseconds, but in seconds for \`bench\` and \`--watch\`.
+- Every duration except 0 needs a unit. Only in JavaScript, as for \`createNode\`, is a number milliseconds.
 - Sizes are always binary, so 1 KB is 1024 bytes.
 - A list is separated by commas, semicolons or white space. In YAML it can also be a list, and \`initial\` can
   be a map from names to addresses.

@@ -10,7 +10,6 @@
 export interface Settings {
   readonly notifyKeyspaceEvents: string;
   readonly "limits.maxShards": number;
-  readonly "storage.drainWhenFull": boolean;
   readonly "placement.leadersFollowWrites": boolean;
   readonly "placement.movesPerNode": number;
   readonly "placement.snapshotRateBytes": number;

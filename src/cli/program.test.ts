@@ -112,7 +112,7 @@ describe("a wrong command line is refused with what is wrong and what to do", ()
     [["staus"], /error: unknown command 'staus'\n.*Did you mean status\?.*--help/],
     [["status", "--colour"], /error: unknown option '--colour'\n.*kvorum status --help/],
     [["status", "--url", "not a url"], /--url: "not a url" is not a node's address/],
-    [["status", "--watch", "often"], /--watch: "often" is not a number of seconds/],
+    [["status", "--watch", "often"], /--watch must be a duration.*"often" is none/],
     [["sim", "--replication", "raft", "--duration", "5"], /\n.*See `kvorum sim --help`/],
     [["keyspace", "show"], /unknown command 'show'\n.*See `kvorum keyspace --help`/],
     [["keyspace"], /kvorum keyspace needs a subcommand/],
@@ -309,10 +309,10 @@ describe("kvorum serve", () => {
   it("explains its options without starting", async () => {
     const { run, out } = fakeProcess({ env: { KVORUM_NAME: "kv1" } });
     expect(
-      await run("serve", "--explain-config", "--raft-lease", "false", "--join", "a:1", "--join", "b:2"),
+      await run("serve", "--explain-config", "--raft-lease", "true", "--join", "a:1", "--join", "b:2"),
     ).toBe(0);
     expect(out()).toContain("name = kv1  (KVORUM_NAME, default n1)");
-    expect(out()).toContain("raft.lease = false  (--raft-lease, default true)");
+    expect(out()).toContain("raft.lease = true  (--raft-lease, default false)");
     expect(out()).toContain("join = a:1,b:2  (--join, default none)");
   });
 });

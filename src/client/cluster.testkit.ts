@@ -191,7 +191,7 @@ export class FakeCluster {
       this.#shards.set(each, new FakeShard(each, leader));
     }
     const limits = { maxKeyBytes: 1024, maxValueBytes: 1 << 20, ...definition.limits };
-    const quorum = replication === "quorum" ? { r: 2, w: 2, sloppy: true, ...definition.quorum } : null;
+    const quorum = replication === "quorum" ? { r: 2, w: 2, sloppy: false, ...definition.quorum } : null;
     const { placement = "spread" } = definition;
     const spec = { name, replication, replicas, shards, limits, quorum, conflicts, placement };
     this.#keyspaces.push({ ...spec, groups });

@@ -280,7 +280,7 @@ describe("examples of the guide", () => {
           balances.set(key, account.balance);
         }
         for await (const change of watch) {
-          if (change.kind === "set") balances.set(change.key, change.value?.balance ?? 0);
+          if (change.kind === "set" && change.value) balances.set(change.key, change.value.balance);
           else if (change.kind !== "flush") balances.delete(change.key);
           await keep(watch.revision); // wherever the balances are kept
           if (isEnough(change)) break; // leaving the loop ends the watch

@@ -18,6 +18,9 @@ interface ErrorRow {
   readonly generalHint?: string;
 }
 
+const READ_THE_KEY = "Read the key to learn the outcome, or retry within a session.";
+const FIND_OUT = "Find out whether it took effect before you repeat it.";
+
 /** Every error code, with its meaning, hint and HTTP status, and whether it is definite. */
 export const ERRORS = {
   "bad-request": {
@@ -238,15 +241,15 @@ export const ERRORS = {
     definite: false,
     status: 504,
     sentence: "The deadline passed before the outcome was known.",
-    hint: "Read the key to learn the outcome, or retry within a session.",
-    generalHint: "Find out whether it took effect before you repeat it.",
+    hint: READ_THE_KEY,
+    generalHint: FIND_OUT,
   },
   unknown: {
     definite: false,
     status: 504,
     sentence: "The connection to the leader was lost after the request had been sent.",
-    hint: "Read the key to learn the outcome, or retry within a session.",
-    generalHint: "Find out whether it took effect before you repeat it.",
+    hint: READ_THE_KEY,
+    generalHint: FIND_OUT,
   },
   "session-expired": {
     definite: true,

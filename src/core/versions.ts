@@ -170,4 +170,22 @@ export const SINCE = {
   // Release 1.3.
   /** Session tokens derive from the log time instead of the command number. */
   timedTokens: 12,
+
+  // Release 2.0.
+  /** QUEUE.NEXT may ask for no job. */
+  nextWithoutJobs: 13,
+  /** Dead jobs and parents hold their groups, replacements and scheduled runs wait, and attempts note their start. */
+  heldGroups: 13,
+  /** A script cannot list keys that may lie outside its shard, and no command in the log tells an idle time. */
+  wholeAnswers: 13,
+  /** `CLIENT LIST`, `KILL` and `UNBLOCK` ask all nodes. */
+  allClients: 13,
+  /** Replicas refuse an ambiguous cron expression or zone. Nodes refuse it before the log at any version. */
+  unambiguousSchedules: 13,
+  /** The same for a job's time in seconds. */
+  timesInMilliseconds: 13,
+  /** A script may hold only so much memory at one time. */
+  heldMemory: 13,
+  /** In merging shards an increment records the lifetime that it saw, and expires with it. */
+  counterLifetimes: 13,
 } as const;

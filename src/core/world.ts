@@ -252,7 +252,7 @@ export interface TransportHandlers {
 }
 
 /** The version of the peer protocol. `SINCE` in `versions.ts` lists the rules that begin with each one. */
-export const PEER_VERSION = 12;
+export const PEER_VERSION = 13;
 
 /** That of release 1.3.0. A node links with no older one, and serves no cluster below it (`node/catalog/floor.ts`). */
 export const OLDEST_PEER_VERSION = 12;

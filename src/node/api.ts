@@ -125,6 +125,13 @@ export interface CallOptions {
   readonly keyspace?: string;
   /** For a transaction of one command over several shards: it is answered and remembered as that command. */
   readonly asCommand?: boolean;
+  /**
+   * For a transaction of commands that the caller can also send one by one. Rather than fail a command for the cost
+   * of the others, or hold keys while a shard is silent, it is refused as a whole.
+   */
+  readonly isRun?: boolean;
+  /** For reads whose positions the caller compares: they all go to the same replica. */
+  readonly keepsOrder?: boolean;
 }
 
 export interface BlockOptions extends CallOptions {
@@ -274,6 +281,8 @@ export interface KvorumNode {
    * left. Calls back exactly once, also then.
    */
   block(call: DatabaseCall, options: BlockOptions, done: (reply: Reply) => void): () => void;
+  /** A keyspace is being created or dropped, so a write may wait here while later ones of its shard go on. */
+  readonly isHandingOver: boolean;
   /** The group of a key's shard; null while there are no keyspaces. */
   groupOfKey(key: Uint8Array, database: number): GroupId | null;
   /**

@@ -48,7 +48,9 @@ import type { NodeOptions } from "./options.ts";
 import { LostFiles } from "./replicas/log/lost-files.ts";
 import { Report, type Vitals } from "./report/report.ts";
 import { BlockedCalls } from "./requests/blocked-calls.ts";
+import { serveAnnouncements } from "./moving/prefixes/announcing.ts";
 import { Requests } from "./requests/requests.ts";
+import { executeOnSeveralKeys, namesSeveralKeys, type SeveralKeysHost } from "./requests/several-keys.ts";
 import { Scripts } from "./requests/scripts.ts";
 import { settle } from "./requests/transactions/settle.ts";
 import type { Watches } from "./requests/watches.ts";
@@ -58,6 +60,13 @@ export class Node implements KvorumNode {
   readonly #lifecycle: Lifecycle;
   readonly #requests: Requests;
   readonly #prefixes: PrefixRouting;
+  readonly #byShard: SeveralKeysHost = {
+    table: () => this.#state.table,
+    metered: (done) => this.#requests.meter.start("read", done),
+    groupOfKey: (key, database) => this.groupOfKey(key, database),
+    execute: (call, options, done) => this.#prefixes.execute(call, options, done),
+    transaction: (calls, watched, options, done) => this.#prefixes.transaction(calls, watched, options, done),
+  };
   readonly #scripts: Scripts;
   readonly #watches: Watches;
   readonly #blocked: BlockedCalls;
@@ -115,6 +124,7 @@ export class Node implements KvorumNode {
       isCatalogStuck: () => this.#state.running?.isCatalogStuck === true,
       onNewKeyspace: () => world.clock.defer(() => this.#blocked.followKeys()),
     });
+    serveAnnouncements(this.inquiries, this.#prefixes);
     this.#requests = new Requests(world, options, this.#state, (...part) =>
       this.#prefixes.retryPart(...part),
     );
@@ -227,7 +237,8 @@ export class Node implements KvorumNode {
   // Requests ------------------------------------------------------------------------------------------------
 
   execute(call: DatabaseCall, options: CallOptions, done: ReplyCallback): void {
-    this.#prefixes.execute(call, options, done);
+    if (namesSeveralKeys(call)) executeOnSeveralKeys(this.#byShard, call, options, done);
+    else this.#prefixes.execute(call, options, done);
     this.#blocked.follow(call);
   }
 
@@ -311,6 +322,10 @@ export class Node implements KvorumNode {
   }
 
   // Reports -------------------------------------------------------------------------------------------------
+
+  get isHandingOver(): boolean {
+    return this.#prefixes.isHandingOver;
+  }
 
   groupOfKey(key: Uint8Array, database: number): GroupId | null {
     const keyspace = this.#state.table.keyspaceOfKey(key, database);

@@ -113,7 +113,6 @@ export interface NodeLimits {
   /** Values from this size on are stored in files of their own. */
   readonly valueFileBytes: number;
   readonly compressionTables: boolean;
-  readonly drainWhenFull: boolean;
   readonly snapshotChunkBytes: number;
   /** Memory of one shard's changes that watchers can go back to. */
   readonly watchHistoryBytes: number;
@@ -236,7 +235,7 @@ export const DEFAULT_TIMINGS: RaftTimings = {
   electionTimeoutMin: 300,
   electionTimeoutMax: 600,
   heartbeatInterval: 75,
-  lease: true,
+  lease: false,
 };
 
 export const DEFAULT_MEMBERSHIP: MembershipOptions = {
@@ -272,7 +271,6 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   logSegmentBytes: 16 * MIB,
   valueFileBytes: 64 * 1024,
   compressionTables: true,
-  drainWhenFull: false,
   snapshotChunkBytes: MIB / 4,
   watchHistoryBytes: 4 * MIB,
   watchHistoryChanges: 10_000,

@@ -102,7 +102,9 @@ describe.each(["raft", "primary", "chain", "active"] as const)("the read replica
     expect([written, writeMs < FAR_MS]).toEqual(["OK", true]);
     expect(story.do("n4", "get c:a", SEQUENTIAL)).toBe("0");
     const [value, readMs] = story.timed("n4", "get c:a");
-    expect([value, readMs < 3 * FAR_MS]).toEqual(["2", true]);
+    // Under views, a reader that serves the read itself confirms its view first.
+    const roundTrips = replication === "primary" || replication === "chain" ? 2 : 1;
+    expect([value, readMs < (2 * roundTrips + 1) * FAR_MS]).toEqual(["2", true]);
     story.pass(1);
     expect(events).toHaveLength(2);
     // Only the members of `active` can order a linearizable read.

@@ -6,7 +6,6 @@ import type { NodeOptions } from "./options.ts";
 const OPTIONS: { readonly [Name in SettingName]: (options: NodeOptions) => Settings[Name] } = {
   notifyKeyspaceEvents: ({ notifyKeyspaceEvents = "" }) => notifyKeyspaceEvents,
   "limits.maxShards": ({ limits }) => limits.maxShards,
-  "storage.drainWhenFull": ({ limits }) => limits.drainWhenFull,
   "placement.leadersFollowWrites": ({ placement }) => placement.leadersFollowWrites,
   "placement.movesPerNode": ({ placement }) => placement.movesPerNode,
   "placement.snapshotRateBytes": ({ placement }) => placement.snapshotRateBytes,

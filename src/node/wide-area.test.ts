@@ -19,8 +19,20 @@ function diagnosisOf(story: WideStory) {
 describe.each([40, 150])("%i ms one way", (delay) => {
   const roundTrip = 2 * delay;
 
-  test("a write takes one round trip and a read at the leader none, and leaders stay put", () => {
-    const story = new WideStory(delay, ALL);
+  test("a read without leases takes one round trip, also beside others, and one more at a backup", () => {
+    const story = new WideStory(delay, ["raft", "primary"]);
+    story.startClients();
+    story.pass(2000);
+    const reads = story.observe(3000).filter(({ kind }) => kind === "get");
+    for (const { keyspace, host, began, ended, error } of reads) {
+      const trips = keyspace === "primary" && host !== story.leaderIn("primary")!.name ? 2 : 1;
+      expect([error, Math.round((ended - began) / roundTrip)]).toEqual([null, trips]);
+    }
+    expect(reads.length).toBeGreaterThan(10);
+  });
+
+  test("a write takes one round trip and a read by lease at the leader none, and leaders stay put", () => {
+    const story = new WideStory(delay, ALL, { raft: { lease: true } });
     story.startClients();
     story.pass(2000);
     const { terms } = story;

@@ -26,6 +26,7 @@ import { createNodeRandom } from "../io/world/node-random.ts";
 import { watchDiskUsage } from "./history/disk-usage.ts";
 import { recordHistory } from "./history/recorder.ts";
 import { type HttpServer, startHttpServer } from "./http/http-server.ts";
+import { limitReads } from "./options/heap.ts";
 import { type ServerOptions, formatAddress } from "./options/table.ts";
 import { containerMemory, memoryBounds, memoryShare } from "./options/memory.ts";
 import { type ConnectionBudget, processBudget } from "./listeners/connection-budget.ts";
@@ -92,6 +93,7 @@ export async function startServer(
   dev?: DevLink,
   restarter?: Restarter,
 ): Promise<RunningServer> {
+  limitReads();
   const directory = isAbsolute(options.dataDir) ? options.dataDir : resolve(options.dataDir);
   const lock = await lockDirectory(directory);
   const undo: (() => Promise<void>)[] = [() => lock.release()];

@@ -520,7 +520,8 @@ function clocksApart(schedule: readonly Strike[]): number {
     schedule.filter(({ fault }) => fault === name).map(({ amount, lasts }) => amount * Math.max(1, lasts));
   const jumps = [0, ...amounts("clock-jump")];
   const drifts = amounts("clock-drift").reduce((sum, drift) => sum + Math.abs(drift), 0);
-  return Math.max(...jumps) - Math.min(...jumps) + drifts;
+  const freezes = schedule.map(({ fault, lasts }) => (fault === "freeze" ? lasts : 0));
+  return Math.max(...jumps) - Math.min(...jumps) + drifts + Math.max(0, ...freezes);
 }
 
 /**

@@ -58,6 +58,7 @@ export class SimulatedClock implements Clock, Receiver {
   onDelivery: (() => void) | null = null;
   /** The sum of all pauses so far. */
   stalledTime: Millis = 0;
+  resumedAt: Millis | undefined;
   #held: (() => void)[] = [];
   #heldAt = 0;
   #draining = false;
@@ -160,6 +161,18 @@ export class SimulatedClock implements Clock, Receiver {
     this.#isSuspended = true;
   }
 
+  /** As `suspend`, but `wall` leaves the time out too. Returns the function that resumes, and yields the time lost. */
+  freeze(): () => Millis {
+    const since = this.#scheduler.now();
+    this.suspend();
+    return () => {
+      const lost = this.#isSuspended ? this.#scheduler.now() - since : 0;
+      this.resume();
+      this.jumpWall(-lost);
+      return lost;
+    };
+  }
+
   /** The longest recent pause, which a real process would measure as event loop lag. */
   get stall(): Millis {
     const { length, end } = this.#lastStall ?? { length: 0, end: 0 };
@@ -171,6 +184,7 @@ export class SimulatedClock implements Clock, Receiver {
     if (this.#state !== "paused") return;
     this.#state = "running";
     const end = this.#scheduler.now();
+    this.resumedAt = end;
     this.stalledTime += end - this.#pausedAt;
     if (end - this.#pausedAt >= this.stall) this.#lastStall = { length: end - this.#pausedAt, end };
     if (this.#isSuspended) {

@@ -60,6 +60,10 @@ export class SimulatedCluster {
     }
   }
 
+  get usesLeases(): boolean {
+    return this.#options.raft?.lease === true;
+  }
+
   /** Starts every machine, each within the first 50 ms. */
   start(): void {
     for (const host of this.hosts) {

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { KeyspaceDeclaration } from "../../src/api/keyspaces.ts";
+import { TestClient } from "../../src/server/resp/client.testkit.ts";
 import { TestCluster } from "./cluster.testkit.ts";
 
 let cluster: TestCluster;
@@ -109,6 +110,23 @@ test("a script's write wakes a client that is blocked at another node", async ()
   await expect.poll(() => observer.info("clients")).toContain("blocked_clients:1");
   await client.eval("redis.call('rpush', KEYS[1] .. 'jobs', 'job')", 1, "{q}");
   expect(await popped).toEqual(["{q}jobs", "job"]);
+});
+
+test("CLIENT LIST, UNBLOCK and KILL reach the clients of other nodes, and what cannot is refused", async () => {
+  const [admin, waiter] = [
+    await at(0),
+    await TestClient.connect(`127.0.0.1:${cluster.nodes[1]!.ports.resp}`),
+  ];
+  const id = (await waiter.call("CLIENT", "ID")) as number;
+  const popped = waiter.call("BLPOP", "nothing", 0);
+  await expect.poll(() => admin.client("LIST")).toMatch(new RegExp(`^id=${id} .* flags=b `, "m"));
+  expect(await admin.client("UNBLOCK", id, "ERROR")).toBe(1);
+  expect(await popped).toMatch(/^-UNBLOCKED/);
+  await expect(admin.call("CLIENT", "TRACKING", "ON", "REDIRECT", id)).rejects.toThrow("at this node");
+  expect(await admin.client("KILL", "ID", id)).toBe(1);
+  await waiter.closed;
+  await expect(admin.client("PAUSE", 10)).rejects.toThrow("one node");
+  await expect(admin.object("IDLETIME", "fresh")).rejects.toThrow("one node");
 });
 
 test("scripts and functions are known after all nodes were killed", async () => {

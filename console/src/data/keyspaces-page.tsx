@@ -141,6 +141,7 @@ function NewKeyspace({ need, onClose }: { readonly need: Need; readonly onClose:
   const [shards, setShards] = useState("");
   const [minInSync, setMinInSync] = useState("");
   const [isSorted, setSorted] = useState(false);
+  const [sloppy, setSloppy] = useState(false);
   const { ordered, views } = promisesOf(replication);
   const spec = {
     name: name.trim(),
@@ -149,6 +150,7 @@ function NewKeyspace({ need, onClose }: { readonly need: Need; readonly onClose:
     ...(shards && { shards: shards === "auto" ? ("auto" as const) : Number(shards) }),
     ...(views && minInSync && { minInSync: Number(minInSync) }),
     ...(isMerging(replication) && { conflicts }),
+    ...(replication === "quorum" && { quorum: { sloppy } }),
     ...(ordered && isSorted && { placement: "range" as const }),
   };
   const shadowed = useApi(
@@ -201,6 +203,11 @@ function NewKeyspace({ need, onClose }: { readonly need: Need; readonly onClose:
           value={minInSync}
           onChange={setMinInSync}
         />
+      )}
+      {replication === "quorum" && (
+        <Checkbox isSelected={sloppy} onChange={setSloppy}>
+          Sloppy: other nodes stand in for unreachable replicas, and reads may miss those writes
+        </Checkbox>
       )}
       {ordered && (
         <Checkbox isSelected={isSorted} onChange={setSorted}>

@@ -23,7 +23,7 @@ export function useHistory({
   node,
 }: View): [UseQueryResult<MetricsHistory>, Live<unknown>["state"]] {
   const input = {
-    query: { range: String(range), ...(until && { until: String(until) }), ...(node && { node }) },
+    query: { range: `${range}ms`, ...(until && { until: String(until) }), ...(node && { node }) },
   };
   const query = useApi(ROUTE, input, { keepPrevious: true });
   const { data, state } = useLive<MetricsHistory>(

@@ -15,7 +15,7 @@ export function AddJob({ at, need }: Keyed): ReactNode {
         const body = {
           data,
           id: id || undefined,
-          delay: delay.replaceAll(" ", "").toLowerCase() || undefined,
+          delay: delay.replaceAll(" ", "") || undefined,
         };
         const job = await call("POST /v1/keyspaces/{keyspace}/queues/{key}/jobs", { ...at, headers, body });
         if (job.outcome === "duplicate") throw new Error(`The queue has a job ${job.id} already.`);

@@ -49,9 +49,18 @@ const COLUMNS: Readonly<Record<JobState, readonly Column<Job>[]>> = {
     { header: "Group", cell: ({ group }) => line(group) },
     counted("Pending children", (job) => job.pendingChildren),
   ],
-  active: [DATA, { header: "Progress", cell: ({ progress }) => line(progress) }],
+  active: [
+    DATA,
+    { header: "Progress", cell: ({ progress }) => line(progress) },
+    { header: "Started", cell: ({ startedAt }) => startedAt && formatRelative(startedAt) },
+  ],
   completed: [{ header: "Result", cell: ({ result }) => line(result) }, FINISHED],
-  dead: [DATA, ERROR, FINISHED],
+  dead: [
+    DATA,
+    ERROR,
+    { header: "Holds group", cell: ({ holdsGroup, group }) => holdsGroup && line(group) },
+    FINISHED,
+  ],
 };
 
 export function Jobs({ state, ...queue }: Keyed & { readonly state: JobState }): ReactNode {
@@ -104,7 +113,9 @@ function JobDialog({
     call("DELETE /v1/keyspaces/{keyspace}/queues/{key}/jobs/{id}", input).then(close);
   const question = {
     title: `Remove job ${lineOf(id)}?`,
-    body: "Its data and result are gone for good. A worker that is running it can no longer complete it.",
+    body: query.data?.holdsGroup
+      ? "Its data is gone for good, and its group goes on without it."
+      : "Its data and result are gone for good. A worker that is running it can no longer complete it.",
     action: "Remove",
     danger: true,
   };
@@ -134,6 +145,7 @@ function JobDialog({
                 Parent: job.parent && <ParameterLink name="job" value={job.parent} />,
                 Added: time(job.addedAt),
                 Due: time(job.dueAt),
+                Started: time(job.startedAt),
                 "Lease ends": time(job.leaseEndsAt),
                 Finished: time(job.finishedAt),
               }}

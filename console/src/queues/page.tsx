@@ -7,11 +7,22 @@ import {
   DetailPage,
   type Keyed,
   KeyedPage,
+  ParameterLink,
   REFRESH,
   type Subject,
   useParameter,
 } from "../listing/index.ts";
-import { Badge, Card, type Column, Facts, formatCount, formatDuration, Loaded, Tabs } from "../ui/index.ts";
+import {
+  Badge,
+  Card,
+  type Column,
+  Facts,
+  formatCount,
+  formatDuration,
+  Loaded,
+  plural,
+  Tabs,
+} from "../ui/index.ts";
 import { AddJob, PauseOrResume, RetryAll } from "./actions.tsx";
 import { Jobs } from "./jobs.tsx";
 
@@ -30,9 +41,14 @@ const QUEUES: Subject = {
   },
 };
 
-const stateOf = ({ paused }: Stats): ReactNode => (
-  <Badge tone={paused ? "warn" : "good"}>{paused ? "paused" : "running"}</Badge>
+const stateOf = ({ paused, heldGroups }: Stats): ReactNode => (
+  <>
+    <Badge tone={paused ? "warn" : "good"}>{paused ? "paused" : "running"}</Badge>{" "}
+    {heldGroups > 0 && <Badge tone="bad">{plural(heldGroups, "group")} held</Badge>}
+  </>
 );
+const longestRun = ({ oldestActiveId, oldestActiveAge }: Stats): string | null =>
+  oldestActiveId === null ? null : formatDuration(oldestActiveAge);
 const longestWait = ({ waiting, oldestAge }: Stats): string | null =>
   waiting > 0 ? formatDuration(oldestAge) : null;
 
@@ -47,6 +63,7 @@ const COLUMNS: readonly Column<Listed>[] = [
     cell: ({ dead }) => (dead > 0 ? <Badge tone="bad">{formatCount(dead)}</Badge> : 0),
   },
   { header: "Longest wait", end: true, cell: longestWait },
+  { header: "Longest run", end: true, cell: longestRun },
 ];
 
 export const QueuesPage = (): ReactNode => (
@@ -65,6 +82,11 @@ export const QueuesPage = (): ReactNode => (
 const factsOf = (stats: Stats): Record<string, ReactNode> => ({
   State: stateOf(stats),
   "Longest wait": longestWait(stats),
+  "Longest run": stats.oldestActiveId && (
+    <>
+      {longestRun(stats)}, <ParameterLink name="job" value={stats.oldestActiveId} />
+    </>
+  ),
   "Total added": formatCount(stats.totals.added),
   "Total completed": formatCount(stats.totals.completed),
   "Failed attempts": formatCount(stats.totals.failed),

@@ -4,6 +4,7 @@ import { type Call, call } from "../types/call.ts";
 import { bytesOf, orNull } from "../types/replies.ts";
 import { isEntryId } from "../types/stream/linked.ts";
 import { isCount } from "./effects.ts";
+import { laterFormat } from "./later-format.ts";
 
 /** All keys here lack the prefix of their keyspace, and begin with this. */
 export const REPLICATED_PREFIX = "replicated/{";
@@ -64,12 +65,7 @@ function parse(bytes: Uint8Array): Partial<ReplicatedSummary> | null {
 export function summaryOf(bytes: Uint8Array): ReplicatedSummary {
   const summary = parse(bytes);
   const { format = 0, version, size, calls, entry, digest = 0, sinceKept } = summary ?? {};
-  if (format > REPLICATED_FORMAT)
-    throw new KvorumError(
-      "contradiction",
-      `The object is stored in format ${format}, and this release of Kvorum reads ${REPLICATED_FORMAT}.`,
-      "Upgrade Kvorum in this program.",
-    );
+  if (format > REPLICATED_FORMAT) throw laterFormat("object", format, REPLICATED_FORMAT);
   const span = [sinceKept?.calls, sinceKept?.entries, sinceKept?.bytes];
   if (
     format === REPLICATED_FORMAT &&

@@ -1,10 +1,10 @@
 /** The keys of served objects, and the summary that operators see (src/objects/served/SPEC.md). */
 import { binaryBytes } from "../../core/bytes.ts";
-import { KvorumError } from "../../core/errors.ts";
 import { type Call, call } from "../types/call.ts";
 import { arrayOf, bytesOrNull } from "../types/replies.ts";
 import { actualClaim, unmarked } from "./old-data/trigger-claims.ts";
 import type { Backlog, StoredTable, StoredTables } from "./tables.ts";
+import { laterFormat } from "./later-format.ts";
 
 /** All keys here lack the prefix of their keyspace. An object is one hash, whose key begins with this. */
 export const SERVED_PREFIX = "served/{";
@@ -218,11 +218,7 @@ const parse = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decod
 export function claimOf(bytes: Uint8Array): Claim {
   const claim = actualClaim(parse(bytes) as Claim);
   if ([1, SERVED_FORMAT, TRIGGER_FORMAT].includes(claim.format)) return claim;
-  throw new KvorumError(
-    "contradiction",
-    `The object is stored in format ${claim.format}, and this release of Kvorum reads ${TRIGGER_FORMAT}.`,
-    "Upgrade Kvorum in this program.",
-  );
+  throw laterFormat("object", claim.format, TRIGGER_FORMAT);
 }
 
 export const progressOf = (bytes: Uint8Array): Progress => parse(bytes) as Progress;

@@ -5,6 +5,7 @@
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
+import { laterFormat } from "./later-format.ts";
 
 const STATE_FORMAT = 2;
 const MAX_DEPTH = 256;
@@ -147,11 +148,7 @@ function textOf(parts: Parts, maxLength: number): StateText {
 /** Throws `contradiction` for a format of a later release, and another error for what no object has written. */
 export function stateText(snapshot: string, patches: readonly string[], maxLength: number): StateText {
   const stored = JSON.parse(snapshot) as { readonly format: number; readonly parts: readonly Row[] };
-  if (stored.format > STATE_FORMAT)
-    throw new KvorumError(
-      "contradiction",
-      `The state is stored in format ${stored.format}, and this release of Kvorum reads ${STATE_FORMAT}.`,
-    );
+  if (stored.format > STATE_FORMAT) throw laterFormat("state", stored.format, STATE_FORMAT);
   const parts = new Parts();
   for (const row of stored.parts) parts.add(row);
   for (const patch of patches) {

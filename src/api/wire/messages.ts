@@ -217,6 +217,9 @@ export function decodeClientMessage<Operation>(
   return message;
 }
 
+/** As over HTTP. Its JSON takes many times as much of the heap. */
+const MAX_ADMIN_BYTES = 65_536;
+
 function decodeClient<Operation>(
   reader: ByteReader,
   readOperation: (reader: ByteReader) => Operation,
@@ -230,6 +233,8 @@ function decodeClient<Operation>(
     case CLIENT.confirmTopology:
       return { type: "confirm-topology" };
     case CLIENT.admin:
+      if (reader.remaining > MAX_ADMIN_BYTES)
+        throw new CodecError(`an administrative request of over ${MAX_ADMIN_BYTES} bytes`);
       return { type: "admin", id: reader.varint(), request: readJson(reader) };
     case CLIENT.watch: {
       const number = reader.varint();

@@ -38,7 +38,7 @@ interface OfTrace {
   readonly traceparent?: string | undefined;
 }
 
-type OfClosed = Pick<CallSpec, "failsIfClosed">;
+type OfClosed = Pick<CallSpec, "failsIfClosed" | "failsIfFull">;
 
 export class Caller {
   readonly driver: ClientDriver;
@@ -195,6 +195,7 @@ export class Caller {
         idempotency,
         hedgeAfter: null,
         failsIfClosed: options.failsIfClosed,
+        failsIfFull: options.failsIfFull,
       },
       merging ? null : (timeout) => this.write(target, operation, kind, { ...options, timeout }),
     );

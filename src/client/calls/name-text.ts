@@ -30,3 +30,5 @@ const tagOf = (value: unknown): string => Object.prototype.toString.call(value).
 
 const described = (value: unknown): string =>
   Object(value) === value ? `an object (${tagOf(value)})` : String(value);
+
+export const uniqueName = (): string => crypto.getRandomValues(new BigUint64Array(1))[0]!.toString(36);

@@ -15,7 +15,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import type { Caller } from "../calls/caller.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { afterEarlierWrites } from "../calls/earlier-writes.ts";
-import { nameText } from "../calls/name-text.ts";
+import { nameText, uniqueName } from "../calls/name-text.ts";
 import { type Bounds, BOUNDS } from "../calls/options.ts";
 import { heldLeases } from "../held-leases.ts";
 import { isTransient, waitFor } from "../watch/waiting.ts";
@@ -23,7 +23,7 @@ import { OwnerCache } from "./cache.ts";
 import { isUnreachable, NotMineError } from "./errors.ts";
 import { checkKey } from "./lookups.ts";
 import { Remote, RETRY_MS } from "./remote.ts";
-import { SERVE_OPTIONS, type ServeHandlers, type ServeOptions, uniqueName } from "./service.ts";
+import { SERVE_OPTIONS, type ServeHandlers, type ServeOptions } from "./service.ts";
 import { Serving } from "./serving.ts";
 
 /** A name, or anything that has one: an owner, a `Serving`. */

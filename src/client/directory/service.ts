@@ -2,6 +2,7 @@
 import { DEFAULT_HANDOVER_MS, DEFAULT_TTL_MS } from "../../api/types/directory/limits.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
+import { uniqueName } from "../calls/name-text.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import { optionalNameText } from "../calls/name-text.ts";
@@ -113,8 +114,6 @@ export function jsonOrBytes<State>(): Codec<State> {
       bytes[0] === BYTES_MARK ? (new Uint8Array(bytes.subarray(1)) as State) : decode(bytes),
   };
 }
-
-export const uniqueName = (): string => crypto.getRandomValues(new BigUint64Array(1))[0]!.toString(36);
 
 function demand(holds: boolean, detail: string): void {
   if (!holds) throw new KvorumError("bad-request", detail);

@@ -268,10 +268,18 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
   protected watching<T>(decode: (value: Uint8Array) => T, options: WatchOptions = {}): Watch<T> {
     checkOptions(options, WATCH_OPTIONS);
     const placement = this.info === undefined ? null : this.#placement();
-    return new Watch(this.#caller.driver, this.#operations.names, placement, decode, options, async () => {
+    const relocate = async (): Promise<Placement> => {
       await this.#updateTopology();
       return this.#placement();
-    });
+    };
+    const get = (key: Uint8Array): Promise<Reply> =>
+      this.#caller.read(
+        { kind: "keys", keyspace: this.name, keys: [key] },
+        { kind: "command", name: "get", args: [key] },
+        { consistency: "linearizable" },
+      );
+    const values = { decode, get: decode === notAString ? null : get };
+    return new Watch(this.#caller.driver, this.#operations.names, placement, values, options, relocate);
   }
 
   #placement(): Placement {

@@ -237,7 +237,7 @@ describe("a declaration", () => {
 
   test("is compared with the existing keyspace, except R and W, which operators change", async () => {
     const cluster = new FakeCluster(1, {});
-    cluster.createKeyspace({ name: "notes", replication: "quorum", quorum: { w: 3 } });
+    cluster.createKeyspace({ name: "notes", replication: "quorum", quorum: { w: 3, sloppy: true } });
     const keyspaces = {
       notes: register<string>({
         replication: "quorum",
@@ -248,6 +248,8 @@ describe("a declaration", () => {
     await expect(passing(cluster, cluster.open({ keyspaces }))).rejects.toEqual(
       contradiction(/sloppy true, .*false; .*conflicts latest, .*siblings/),
     );
+    const undecided = { notes: register<string>({ replication: "quorum" }) };
+    await expect(passing(cluster, cluster.open({ keyspaces: undecided }))).resolves.toBeDefined();
   });
 
   test("that is contradictory does not compile", () => {

@@ -325,7 +325,7 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
     });
   }
 
-  /** Watches for changes, from now or from an earlier revision. Changes carry values of up to 64 KiB. */
+  /** Watches for changes, from now or from an earlier revision. Each carries the new value. */
   watch(options?: WatchOptions): Watch<Out> {
     return this.watching((value) => this.operations.value(value), options);
   }

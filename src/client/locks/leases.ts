@@ -26,7 +26,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
-import { nameText } from "../calls/name-text.ts";
+import { nameText, uniqueName } from "../calls/name-text.ts";
 import { Operation } from "../calls/operation.ts";
 import { BOUNDS, LIFETIME_WORDS, type ReadOptions, type WriteOptions } from "../calls/options.ts";
 import type { ClientDriver } from "../driver.ts";
@@ -100,12 +100,11 @@ export class Leases extends Keyspace<KeyOperations> {
       throw new KvorumError("bad-request", `margin must be from 0 to half of the ttl, ${ttl / 2} ms.`);
     if (!(timeout >= 0))
       throw new KvorumError("bad-request", "A timeout is a number of milliseconds from 0.");
-    const unique = crypto.getRandomValues(new BigUint64Array(1))[0]!.toString(36);
     return {
       keyspace: this.name,
       key: this.operations.names.inside(key),
       owner: encodeText(
-        `${nameText(options.owner ?? defaults.owner ?? this.driver.name ?? processName(), "An owner")}#${unique}`,
+        `${nameText(options.owner ?? defaults.owner ?? this.driver.name ?? processName(), "An owner")}#${uniqueName()}`,
       ),
       ttl,
       margin,

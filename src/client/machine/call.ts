@@ -46,6 +46,8 @@ export interface CallSpec {
   readonly traceparent?: string | undefined;
   /** It fails instead of waiting for keys that a restore has closed. */
   readonly failsIfClosed?: boolean | undefined;
+  /** It fails instead of waiting for room on a disk, so that a caller who waits longer knows that it was not done. */
+  readonly failsIfFull?: boolean | undefined;
   /** On the clock of `step`. */
   readonly deadline: Millis;
   /** Milliseconds after which a read that has no answer is also sent to another node; null: never. */

@@ -436,7 +436,9 @@ export class ClientMachine {
       return;
     }
     call.lastError = verdict.error;
-    if (isClosedKey(verdict.error) && !call.unresolved) return this.#onClosedKey(call, verdict.error);
+    const isFull = verdict.error.code === "disk-full";
+    if ((isFull || isClosedKey(verdict.error)) && !call.unresolved)
+      return this.#stepAside(call, verdict.error, isFull ? call.spec.failsIfFull : call.spec.failsIfClosed);
     if (verdict.renew !== "nothing") this.#leaveSession(call);
     if (verdict.renew === "route") {
       this.#reroute(call, verdict.error);
@@ -451,9 +453,9 @@ export class ClientMachine {
     } else this.#again(call, verdict.error);
   }
 
-  /** The call waits without its slot and its sequence number, which would hold up the shard's other keys. */
-  #onClosedKey(call: Call, error: KvorumError): void {
-    if (call.spec.failsIfClosed === true) return this.#settle(call, { ok: false, error });
+  /** The call waits without its slot and its sequence number, which would hold up the calls that can succeed. */
+  #stepAside(call: Call, error: KvorumError, fails = false): void {
+    if (fails) return this.#settle(call, { ok: false, error });
     call.session?.release(call.sequence);
     call.session = null;
     this.#reroute(call, error);

@@ -86,6 +86,12 @@ export function judge(repetition: Repetition, reply: Reply, othersUnresolved: bo
 export const isClosedKey = (error: unknown): error is KvorumError =>
   error instanceof KvorumError && reasonOfRefusal(error) === "closed";
 
+export const isDiskFull = (error: unknown): boolean =>
+  error instanceof KvorumError && error.code === "disk-full";
+
+/** The pause before work that waits for room on a disk tries its commit again. */
+export const ROOM_RETRY_MS = 500;
+
 /** The deadline has passed. `last`: the newest definite error, null when nothing was ever tried. */
 export function atDeadline(
   repetition: Repetition,

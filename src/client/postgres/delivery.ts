@@ -9,6 +9,7 @@
  * 3 would conflict. Random names, unlike a counter, do not repeat after PostgreSQL is restored.
  */
 import { Operation } from "../calls/operation.ts";
+import { optionalNameInQueue } from "../queues/enqueue.ts";
 import { INLET, type Inlet } from "../queues/remote.ts";
 import { decodeText, encodeText } from "../calls/utf8.ts";
 import { parseJson } from "../schema/exact-json.ts";
@@ -17,8 +18,9 @@ import type { Reply } from "../../core/reply.ts";
 import * as hashCalls from "../../api/types/hash/calls.ts";
 import * as queueCalls from "../../api/types/queue/calls.ts";
 import type { NewJob } from "../../api/types/queue/calls.ts";
+import { isInSeconds } from "../../api/types/queue/limits.ts";
 import { transact } from "../transactions/transact.ts";
-import type { Claim, OutboxTables, Refusals, Row } from "./outbox-tables.ts";
+import { type Claim, HELD, type OutboxTables, type Refusals, type Row } from "./outbox-tables.ts";
 
 /** A queue of the typed client, such as `db.jobs` or `db.jobs.named("eu")`. */
 export interface Destination<In = never> {
@@ -37,6 +39,10 @@ export function keyOf(queue: Destination): string {
   const { names, key } = queue[INLET]().remote;
   return `${names.keyspace}:${names.outside(key)}`;
 }
+
+/** The group of the rows that name none. */
+export const standardGroupOf = (queue: Destination): string | undefined =>
+  optionalNameInQueue(queue[INLET]().defaults?.group, "A group");
 
 /**
  * Steps 1 to 3. The mark is a hash that also stores the refusals, because a relay with another schema may
@@ -60,7 +66,7 @@ export function deliver(
       if (last === batch) return { ids: [], refusals: known };
       const rows = await tables.read(keyOf(queue), batch);
       if (rows.length === 0) return { ids: [], refusals: {} };
-      const { jobs, refusals } = await toJobs(inlet, rows);
+      const { jobs, refusals } = await toJobs(inlet, standardGroupOf(queue), rows);
       const fields = Object.entries({ batch, ...refusals })
         .flat()
         .map(encodeText);
@@ -75,28 +81,36 @@ export function deliver(
 }
 
 /**
- * The table's constraints and `encoded` catch every row that the queue would refuse, so no row fails its
+ * The table's constraints, `encoded` and `checkedTime` catch every row that the queue would refuse, so no row fails its
  * batch.
  */
 async function toJobs(
   inlet: Inlet<never>,
+  standard: string | undefined,
   rows: readonly Row[],
 ): Promise<{ jobs: NewJob[]; refusals: Refusals }> {
   const jobs: NewJob[] = [];
   const refusals: Record<string, string> = {};
-  for (const { id, data, group, priority, at } of rows) {
+  const held = new Set<string | undefined>();
+  for (const { id, data, group: named, priority, at } of rows) {
+    const group = named ?? standard;
+    if (held.has(group)) {
+      refusals[id] = HELD;
+      continue;
+    }
     try {
       jobs.push({
         ...inlet.defaults,
         id,
         data: await encoded(inlet, data),
-        group: group ?? inlet.defaults?.group,
+        group,
         priority: priority === null ? inlet.defaults?.priority : Number(priority),
-        at: at === null ? undefined : Number(at),
+        at: at === null ? undefined : checkedTime(Number(at)),
       });
     } catch (error) {
       // Any error of a schema refuses the row too: retrying would block the whole queue.
       refusals[id] = storable(error).slice(0, Math.min(MAX_ERROR_CHARACTERS, inlet.remote.maxValueBytes));
+      if (group !== undefined) held.add(group);
     }
   }
   return { jobs, refusals };
@@ -110,6 +124,11 @@ export async function encoded<In>({ encode, remote }: Inlet<In>, json: string): 
     "too-large",
     `The job's data has ${bytes.length} bytes, and the keyspace takes ${remote.maxValueBytes}.`,
   );
+}
+
+export function checkedTime(at: number): number {
+  if (isInSeconds(at)) throw new KvorumError("bad-request", "at is milliseconds (not seconds) since 1970.");
+  return at;
 }
 
 /** A message may quote the data. As printable ASCII it fits a database of any encoding. */

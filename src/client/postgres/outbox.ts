@@ -10,10 +10,19 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { INLET } from "../queues/remote.ts";
 import { canonicalJson } from "../schema/canonical-json.ts";
-import { type Destination, encoded, keyOf } from "./delivery.ts";
-import { OutboxTables } from "./outbox-tables.ts";
+import { checkedTime, type Destination, encoded, keyOf } from "./delivery.ts";
+import { isMissing, OutboxTables } from "./outbox-tables.ts";
 import { Relay, type RelayOptions } from "./relay.ts";
-import { checkName, type Queryable, refusePool, setUp, TableNames, type TableOptions } from "./sql.ts";
+import {
+  checkName,
+  define,
+  hasSqlState,
+  type Queryable,
+  refusePool,
+  setUp,
+  TableNames,
+  type TableOptions,
+} from "./sql.ts";
 
 /** The other settings of a job are the `defaults` of the relay's queue. */
 export type RowOptions = Pick<JobOptions<never>, "group" | "priority" | "delay" | "at">;
@@ -23,6 +32,8 @@ export interface OutboxStats {
   readonly queue: string;
   readonly waiting: number;
   readonly refused: number;
+  /** Rows that wait behind a refused row of their group. They count neither as `waiting` nor for `lag`. */
+  readonly held: number;
   /** Milliseconds since the oldest waiting row was inserted; 0 without one. */
   readonly lag: Millis;
 }
@@ -31,6 +42,7 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (stats: Outbox
   ["kvorum_outbox_lag_seconds", "Age of the oldest row that waits for a relay.", ({ lag }) => lag / 1000],
   ["kvorum_outbox_waiting_rows", "Rows that wait for a relay.", ({ waiting }) => waiting],
   ["kvorum_outbox_refused_rows", "Rows that their queue does not take.", ({ refused }) => refused],
+  ["kvorum_outbox_held_rows", "Rows that wait behind a refused row of their group.", ({ held }) => held],
 ];
 
 export class Outbox {
@@ -48,9 +60,18 @@ export class Outbox {
     this.ddl = this.#tables.ddl;
   }
 
-  /** Creates the tables unless they exist. Any number of processes may call it at once. */
-  setUp(): Promise<void> {
-    return setUp(this.#pool, this.#tables.rows, "queue_key, seq, bytes", this.ddl);
+  /** Creates the tables, or completes those of an earlier release. Any number of processes may call it at once. */
+  async setUp(): Promise<void> {
+    const { rows, released, holdsDdl } = this.#tables;
+    await setUp(this.#pool, rows, "queue_key, seq, bytes", this.ddl);
+    try {
+      await this.#pool.query(`SELECT held_in FROM ${rows}, ${released} LIMIT 0`);
+    } catch (error) {
+      if (!isMissing(error)) throw error;
+      await define(this.#pool, holdsDdl).catch((refusal: unknown) => {
+        throw hasSqlState(refusal, "42501") ? this.#tables.incomplete(refusal) : refusal;
+      });
+    }
   }
 
   /**
@@ -70,6 +91,7 @@ export class Outbox {
       throw new KvorumError("bad-request", `A row takes group, priority, delay and at, but not ${other}.`);
     if (delay !== undefined && at !== undefined)
       throw new KvorumError("bad-request", "delay and at exclude each other.");
+    if (at !== undefined) checkedTime(at.valueOf());
     if (group !== undefined) checkName("group", group, MAX_NAME_BYTES);
     const json = canonicalJson(data);
     if (typeof queue !== "string") await encoded(queue[INLET](), json);
@@ -94,14 +116,21 @@ export class Outbox {
    */
   async stats(): Promise<OutboxStats[]> {
     const rows = await this.#tables.query<Record<keyof OutboxStats, string>>(
-      `SELECT queue_key AS queue, count(id) - count(error) AS waiting, count(error) AS refused,
-        greatest(0, extract(epoch FROM clock_timestamp() - min(created_at) FILTER (WHERE error IS NULL)) * 1000)::text AS lag
-      FROM ${this.#tables.rows} FULL JOIN ${this.#tables.batches} USING (queue_key) GROUP BY 1 ORDER BY 1`,
+      `WITH groups AS (
+        SELECT queue_key, count(error) AS refused, count(*) - count(error) AS others,
+          bool_or(error IS NOT NULL AND held_in IS NOT NULL) AS is_held, min(created_at) FILTER (WHERE error IS NULL) AS since
+        FROM ${this.#tables.rows} GROUP BY queue_key, coalesce(held_in, job_group)
+      )
+      SELECT queue_key AS queue, sum(refused)::text AS refused,
+        sum(others) FILTER (WHERE is_held)::text AS held, sum(others) FILTER (WHERE NOT is_held)::text AS waiting,
+        greatest(0, extract(epoch FROM clock_timestamp() - min(since) FILTER (WHERE NOT is_held)) * 1000)::text AS lag
+      FROM groups FULL JOIN ${this.#tables.batches} USING (queue_key) GROUP BY 1 ORDER BY 1`,
     );
-    return rows.map(({ queue, waiting, refused, lag }) => ({
+    return rows.map(({ queue, waiting, refused, held, lag }) => ({
       queue,
       waiting: Number(waiting),
       refused: Number(refused),
+      held: Number(held),
       lag: Math.ceil(Number(lag)),
     }));
   }

@@ -12,8 +12,8 @@ import { BOUNDS } from "../calls/options.ts";
 import { INLET } from "../queues/remote.ts";
 import { logError, notify } from "../user-code.ts";
 import { STOP_WAIT_MS } from "../watch/waiting.ts";
-import { deliver, type Destination, keyOf } from "./delivery.ts";
-import { CHANNEL, type Claim, type OutboxTables, QUERY_TIMEOUT_MS } from "./outbox-tables.ts";
+import { deliver, type Destination, keyOf, standardGroupOf } from "./delivery.ts";
+import { CHANNEL, type Claim, HELD, type OutboxTables, QUERY_TIMEOUT_MS } from "./outbox-tables.ts";
 import { duration } from "./sql.ts";
 
 export interface RelayOptions {
@@ -125,7 +125,7 @@ export class Relay {
     const { signal } = this.#stopping;
     return new Promise((resolve, reject) => {
       const unlisten = onAbort(signal, () => reject(signal.reason));
-      void this.#tables.claim(keyOf(queue)).then(resolve, reject).finally(unlisten);
+      void this.#tables.claim(keyOf(queue), standardGroupOf(queue)).then(resolve, reject).finally(unlisten);
     });
   }
 
@@ -133,11 +133,12 @@ export class Relay {
     const key = keyOf(queue);
     const { ids, refusals } = await deliver(this.#tables, queue, claim, this.#stopping.signal);
     if (ids.length > 0) await this.#options.onEnqueued?.(ids, key);
-    await this.#tables.close(key, claim.batch, refusals);
+    await this.#tables.close(key, standardGroupOf(queue), claim.batch, refusals);
     for (const [id, why] of Object.entries(refusals))
-      this.#report(
-        new KvorumError("invalid-value", `The queue ${JSON.stringify(key)} refuses the row ${id}: ${why}`),
-      );
+      if (why !== HELD)
+        this.#report(
+          new KvorumError("invalid-value", `The queue ${JSON.stringify(key)} refuses the row ${id}: ${why}`),
+        );
   }
 
   /** Retries every error: a missing table or privilege can be fixed while the relay runs. */

@@ -92,12 +92,16 @@ export async function readCommitted<R extends QueryResultRow>(
   return (results as QueryResult<R>[])[1]!;
 }
 
+/** Statements that are sent together are one transaction. IF NOT EXISTS alone does not survive a race. */
+export async function define(pool: Pool, ddl: string): Promise<void> {
+  await pool.query(`SELECT pg_advisory_xact_lock(${SETUP_LOCK}); ${ddl}`);
+}
+
 /** `columns` tell our table from another one of its name. */
 export async function setUp(pool: Pool, table: string, columns: string, ddl: string): Promise<void> {
   // Even DDL that changes nothing needs privileges, and waits for the table's writers.
   const { rowCount } = await pool.query("SELECT WHERE to_regclass($1) IS NOT NULL", [table]);
-  // Statements that are sent together are one transaction. IF NOT EXISTS alone does not survive a race.
-  if (rowCount === 0) await pool.query(`SELECT pg_advisory_xact_lock(${SETUP_LOCK}); ${ddl}`);
+  if (rowCount === 0) await define(pool, ddl);
   try {
     await pool.query(`SELECT ${columns} FROM ${table} LIMIT 0`);
   } catch (error) {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { oldGenerationLimit } from "./heap.ts";
+import { oldGenerationLimit } from "../../core/heap-limit.ts";
 
 const MIB = 2 ** 20;
 

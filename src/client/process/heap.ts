@@ -1,4 +1,5 @@
 /** The JavaScript heap of this process, by which servers decide how many objects they keep. */
+import { oldGenerationLimit } from "../../core/heap-limit.ts";
 import { builtin } from "./modules.ts";
 
 /** All sizes are bytes of long-lived data, which V8 calls the old generation. */
@@ -35,20 +36,6 @@ interface PerfHooks {
       disconnect(): void;
     };
   };
-}
-
-const MIB = 2 ** 20;
-/** Without flags, V8 reserves less than this share of its limit for short-lived data. */
-const YOUNG_SHARE = 0.1;
-
-/** The limit that V8 reports includes up to 192 MiB for short-lived data, however small a flag makes the rest. */
-export function oldGenerationLimit(reported: number, flags: string, workerMib?: number): number {
-  const mibOf = (space: string): number =>
-    Number(
-      [...flags.replaceAll("_", "-").matchAll(RegExp(`-max-${space}-space-size=(\\d+)`, "g"))].at(-1)?.[1],
-    );
-  const chosen = (mibOf("old") || workerMib || Infinity) * MIB;
-  return chosen < reported ? chosen : reported - (3 * mibOf("semi") * MIB || YOUNG_SHARE * reported);
 }
 
 let found: Heap | undefined;

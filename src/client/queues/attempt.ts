@@ -9,7 +9,10 @@ import type { TimerHandle } from "../../core/world.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
 import { deferred, type Batcher } from "../calls/batcher.ts";
 import { checkOptions } from "../calls/check-options.ts";
+import { isDiskFull, ROOM_RETRY_MS } from "../machine/outcome.ts";
+import type { CommitSender } from "../transactions/attempt.ts";
 import {
+  isConflict,
   transact,
   TRANSACTION_OPTIONS,
   type TransactionBody,
@@ -115,6 +118,7 @@ export class JobAttempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leas
   async #run(handler: JobHandler<Data, Result>): Promise<void> {
     const worker = this.#worker;
     let conclude: () => Promise<unknown>;
+    let lacksRoom = false;
     try {
       const result = await handler(this.data, this.signal);
       // A failed commit fails the job, even if the handler caught the error or did not await it.
@@ -125,13 +129,14 @@ export class JobAttempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leas
     } catch (error) {
       if (this.#handler === "running") worker.report(error, this);
       conclude = () => this.fail(error);
+      lacksRoom = isDiskFull(error);
     }
     // It was abandoned at its time limit.
     if (this.#handler !== "running") return;
     this.liftLimit();
     worker.vacated(this);
     try {
-      if (!this.#hasOutcome && this.#loss === null) await conclude();
+      if (!this.#hasOutcome && (this.#loss === null || lacksRoom)) await conclude();
     } catch (error) {
       worker.report(error, this);
     }
@@ -181,7 +186,7 @@ export class JobAttempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leas
     options: TransactionOptions = {},
   ): Promise<R> {
     checkOptions(options, TRANSACTION_OPTIONS);
-    const { remote, commits } = this.#worker;
+    const { remote } = this.#worker;
     const acknowledging: TransactionBody<Tx, R> = async (tx, scope) => {
       // The shard of the first queue command decides the transaction, so its keys are not locked. The result
       // is filled in once known.
@@ -191,15 +196,39 @@ export class JobAttempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leas
       ack.resolve(queueCalls.ack({ receipt: this.receipt, result: await this.#encode(result) }));
       return result;
     };
-    const committed = transact(remote.caller, acknowledging, options, null, (_caller, commit) =>
-      commits.send(commit),
-    );
+    const committed = this.#commit(acknowledging, options);
     await this.#settle(committed.then(() => "completed"));
     return committed;
   }
 
+  /** Waits for room on a full disk, for as long as the job is this worker's. That counts towards no time limit. */
+  async #commit<R>(body: TransactionBody<Tx, R>, options: TransactionOptions): Promise<R> {
+    const { remote, commits } = this.#worker;
+    let waits = 0;
+    const withRoom = async <T>(write: () => Promise<T>, mayRestart: boolean): Promise<T> => {
+      for (;;) {
+        const before = waits;
+        try {
+          return await write();
+        } catch (error) {
+          // A transaction that has waited has no time left to resolve a conflict.
+          const restarts = mayRestart && waits > before && isConflict(error);
+          if (this.#loss !== null || !(restarts || isDiskFull(error))) throw error;
+        }
+        waits++;
+        this.liftLimit();
+        await remote.caller.driver.sleep(ROOM_RETRY_MS);
+      }
+    };
+    const bounds = { ...options, failsIfFull: true };
+    const send: CommitSender = (_caller, commit) => withRoom(() => commits.send(commit), false);
+    return withRoom(() => transact(remote.caller, body, bounds, null, send), true);
+  }
+
   async fail(reason: unknown, options?: FailOptions): Promise<void> {
     checkOptions(options, FAIL_OPTIONS);
+    // A full disk is not the job's fault, but a single attempt is there to prevent a second run.
+    if (isDiskFull(reason) && !options && this.attempts > 1) return this.release({ delay: ROOM_RETRY_MS });
     const failed = this.#worker.write(queueCalls.fail(this.receipt, errorText(reason), options));
     return this.#settle(failed.then((state) => (state === "dead" ? "dead" : "failed")));
   }

@@ -52,9 +52,11 @@ export class JobCommits {
     const left: Millis = deadline - clock.now();
     if (wasAlone || left < 1) throw failure;
     // The job's acknowledgement lets at most one of the two commit, but a refusal may mean that the group did.
-    return sendCommit(this.#caller, { ...commit, bounds: { timeout: left } }).catch((error: unknown) => {
-      throw failure.definite ? error : failure;
-    });
+    return sendCommit(this.#caller, { ...commit, bounds: { ...commit.bounds, timeout: left } }).catch(
+      (error: unknown) => {
+        throw failure.definite ? error : failure;
+      },
+    );
   }
 
   /** Makes room in the open group. False: the commit has to go alone. */
@@ -97,7 +99,7 @@ export class JobCommits {
         watched: commits.flatMap(({ watched }) => watched),
         calls: this.#callsOf(commits),
         // One commit may need a shard that is down, and the others then need time to go alone.
-        bounds: { timeout: commits.length > 1 ? timeout / 2 : timeout },
+        bounds: { ...commits[0]!.bounds, timeout: commits.length > 1 ? timeout / 2 : timeout },
       });
       return null;
     } catch (error) {

@@ -89,25 +89,27 @@ test("with a concurrency of one, run resolves after the acknowledgement, and bre
     expect(await db.jobs.get("@2")).toMatchObject({ state: "waiting", attempt: 0 });
   }));
 
-test.each(["handler", "commit"])(
-  "a %s that hangs fails at the time limit, and frees its group and worker",
-  (where) =>
-    told(async (db, story) => {
-      await db.jobs.enqueueMany(numbers(2).map((job) => ({ ...job, group: "g", attempts: 2 })));
-      const hang = () => new Promise<never>(() => undefined);
-      const hung: Job<number>[] = [];
-      const { consumer } = story.work(db, { timeLimit: 1000, lease: 400 }, (job) => {
-        if (job.data === 1) return story.sleep(900);
-        hung.push(job);
-        return where === "commit" ? job.commit(hang) : hang();
-      });
-      await db.jobs.result("@2", { timeout: 5000 });
-      expect(await Promise.all(hung.map(({ outcome }) => outcome))).toEqual(["failed", "dead"]);
-      expect(hung.map(({ signal }) => signal.reason)).toEqual(story.errors);
-      expect((await db.jobs.get("@1"))?.error).toContain("time limit of 1000 ms");
-      await expect(hung[0]!.ack()).rejects.toMatchObject({ code: "fenced" });
-      await consumer.stop();
-    }),
+test.each(["handler", "commit"])("a %s that hangs fails at the time limit, and frees its worker", (where) =>
+  told(async (db, story) => {
+    await db.jobs.enqueueMany(numbers(2).map((job) => ({ ...job, group: "g", attempts: 2 })));
+    const hang = () => new Promise<never>(() => undefined);
+    const hung: Job<number>[] = [];
+    const { consumer } = story.work(db, { timeLimit: 1000, lease: 400 }, (job) => {
+      if (job.data === 1) return story.sleep(900);
+      hung.push(job);
+      return where === "commit" ? job.commit(hang) : hang();
+    });
+    await story.sleep(900);
+    expect((await db.jobs.stats()).oldestActiveAge).toBeGreaterThan(800);
+    await expect(db.jobs.result("@1", { timeout: 5000 })).rejects.toMatchObject({ code: "job-dead" });
+    expect(await Promise.all(hung.map(({ outcome }) => outcome))).toEqual(["failed", "dead"]);
+    expect(hung.map(({ signal }) => signal.reason)).toEqual(story.errors);
+    expect((await db.jobs.get("@1"))?.error).toContain("time limit of 1000 ms");
+    await expect(hung[0]!.ack()).rejects.toMatchObject({ code: "fenced" });
+    await db.jobs.remove("@1");
+    await db.jobs.result("@2", { timeout: 5000 });
+    await consumer.stop();
+  }),
 );
 
 test("an idle worker does not poll, and wakes for new and for delayed jobs", () =>

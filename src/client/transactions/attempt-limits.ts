@@ -13,6 +13,7 @@ interface Options {
   readonly timeout?: Millis;
   readonly attempts?: number;
   readonly signal?: AbortSignalLike;
+  readonly failsIfFull?: boolean;
 }
 
 const DEFAULT_TIMEOUT_MS = 30_000;
@@ -25,7 +26,7 @@ export class AttemptLimits {
   readonly #clock: Caller["driver"]["clock"];
   readonly #timeout: Millis;
   readonly #deadline: Millis;
-  readonly #signal: AbortSignalLike | undefined;
+  readonly #options: Options;
   readonly #reads = new Set<Promise<unknown>>();
   #attemptsLeft: number;
   #conflict: KvorumError | null = null;
@@ -33,10 +34,8 @@ export class AttemptLimits {
   #commitTook: Millis = 0;
 
   /** Starts the timeout of all attempts. */
-  constructor(
-    { driver: { clock } }: Caller,
-    { timeout = DEFAULT_TIMEOUT_MS, attempts = Infinity, signal }: Options,
-  ) {
+  constructor({ driver: { clock } }: Caller, options: Options) {
+    const { timeout = DEFAULT_TIMEOUT_MS, attempts = Infinity } = options;
     if (!(attempts >= 1 && timeout > 0))
       throw new KvorumError(
         "bad-request",
@@ -45,14 +44,15 @@ export class AttemptLimits {
     this.#clock = clock;
     this.#timeout = timeout;
     this.#deadline = clock.now() + timeout;
-    this.#signal = signal;
+    this.#options = options;
     this.#attemptsLeft = attempts;
   }
 
   /** The bounds of the next request. Throws once time is up. */
   readonly bounds = (): Bounds => {
-    const [left, signal] = [this.#deadline - this.#clock.now(), this.#signal];
-    if (left > 0) return signal === undefined ? { timeout: left } : { timeout: left, signal };
+    const { signal, failsIfFull } = this.#options;
+    const timeout = this.#deadline - this.#clock.now();
+    if (timeout > 0) return { timeout, signal, failsIfFull } as Bounds;
     throw new KvorumError("aborted", `The transaction did not reach its commit within ${this.#timeout} ms.`);
   };
 

@@ -123,7 +123,7 @@ async function runBody<R>(
   }
 }
 
-const isConflict = (error: unknown): error is KvorumError =>
+export const isConflict = (error: unknown): error is KvorumError =>
   error instanceof KvorumError && error.code === "conflict";
 
 /** Creates each keyspace's view lazily: most transactions use few of them. */

@@ -111,6 +111,61 @@ describe("a watch", () => {
   });
 });
 
+describe("a value over 64 KiB", () => {
+  const large = (letter: string): string => letter.repeat(70_000);
+
+  async function watchingTexts() {
+    const { cluster, db, let: letPass } = await story();
+    const { tags } = await letPass(cluster.open({ keyspaces: { tags: register({ codec: text() }) } }));
+    const watch = tags.watch();
+    await letPass(watch.started());
+    return { cluster, db, tags, watch, letPass };
+  }
+
+  test("comes with its change, in order, also to readers that wait together", async () => {
+    const { tags, watch, letPass } = await watchingTexts();
+    const steps = Promise.all([watch.next(), watch.next(), watch.next()]);
+    await letPass(
+      tags.batch((at) => [at.set("a", large("a")), at.set("b", "small"), at.set("c", large("c"))]),
+    );
+    expect((await letPass(steps)).map(({ value }) => value)).toEqual([
+      { kind: "set", key: "a", value: large("a"), reread: true },
+      { kind: "set", key: "b", value: "small" },
+      { kind: "set", key: "c", value: large("c"), reread: true },
+    ]);
+  });
+
+  test("that is gone meanwhile shows what has become of the key", async () => {
+    const { db, tags, watch, letPass } = await watchingTexts();
+    await letPass(tags.set("a", large("a")));
+    await letPass(tags.set("a", "newer"));
+    await letPass(tags.set("b", large("b")));
+    await letPass(tags.delete("b"));
+    await letPass(db.tags.add("c", "member"));
+    expect(await letPass(take(watch, 5))).toEqual([
+      { kind: "set", key: "a", value: "newer", reread: true },
+      { kind: "set", key: "a", value: "newer" },
+      { kind: "delete", key: "b", reread: true },
+      { kind: "delete", key: "b" },
+      { kind: "set", key: "c", invalid: expect.objectContaining({ code: "invalid-value" }) },
+    ]);
+  });
+
+  test("waits for nodes that cannot be reached, and is not counted as consumed meanwhile", async () => {
+    const { cluster, tags, watch, letPass } = await watchingTexts();
+    const before = watch.revision;
+    await letPass(tags.set("a", large("a")));
+    await letPass(rest(cluster, 100));
+    const nodes = [1, 2, 3].map(nodeId);
+    for (const node of nodes) cluster.down.add(node);
+    const next = watch.next();
+    await letPass(rest(cluster, 20_000));
+    expect(watch.revision).toBe(before);
+    for (const node of nodes) cluster.restart(node);
+    expect((await letPass(next)).value).toMatchObject({ value: large("a") });
+  });
+});
+
 describe("a watch resumes", () => {
   test("at another node when its node is lost, without a gap or a duplicate", async () => {
     let asked = 0;

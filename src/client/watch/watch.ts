@@ -1,15 +1,17 @@
 /** The changes of a keyspace as a resumable async iterator with a bounded buffer. */
 import type { ShardInfo } from "../../api/keyspaces.ts";
+import { bytesOrNull } from "../../api/types/replies.ts";
 import type { WatchedChange, WatchEvent } from "../../api/watch.ts";
 import { reasonOfWatchEnd } from "../../core/reasons.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { following, type Layout } from "../../core/placement/layout.ts";
 import { MERGED_REVISIONS } from "../../core/replication/crossings.ts";
+import type { Reply } from "../../core/reply.ts";
 import { abortError, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
 import type { ClientDriver } from "../driver.ts";
-import { closedError, CompactedError, InvalidValueError } from "../errors.ts";
+import { closedError, CompactedError, invalidValue, InvalidValueError } from "../errors.ts";
 import type { Names } from "../schema/names.ts";
 import { logError, notify } from "../user-code.ts";
 import {
@@ -54,21 +56,36 @@ export type Change<T> =
   | {
       readonly kind: "set";
       readonly key: string;
-      /**
-       * The new value. Undefined for sets and maps, and above 64 KiB: read the key then, which may return a
-       * newer one.
-       */
+      /** The new value. Undefined only for collections, and with `invalid`. */
       readonly value: T | undefined;
       /** Set if another client wrote a value that this keyspace cannot decode, or a key that is not text. */
       readonly invalid?: InvalidValueError;
+      /**
+       * The value had over 64 KiB, so the watch has read the key, and may show a later change early. If the key was gone
+       * by then, the change is a `delete`.
+       */
+      readonly reread?: true;
     }
   /** `expire`: the key's time to live ran out. */
-  | { readonly kind: "delete" | "expire"; readonly key: string; readonly invalid?: InvalidValueError }
+  | {
+      readonly kind: "delete" | "expire";
+      readonly key: string;
+      readonly invalid?: InvalidValueError;
+      readonly reread?: true;
+    }
   /** Every key of the shard with this number is gone. */
   | { readonly kind: "flush"; readonly shard: number };
 
+interface Values<T> {
+  readonly decode: (value: Uint8Array) => T;
+  /** Reads a value that was too large for its change. Null for collections, whose changes carry none. */
+  readonly get: ((key: Uint8Array) => Promise<Reply>) | null;
+}
+
 interface Waiting<T> {
-  readonly change: Change<T>;
+  change: Change<T>;
+  /** The key whose value has to be read before the change is delivered. */
+  unread: Uint8Array | null;
   readonly shard: number;
   /** The shard's position once this change is consumed; null if more changes of the same event follow. */
   readonly position: number | null;
@@ -116,7 +133,8 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   readonly #relocate: () => Promise<Placement>;
   /** It switches to a keyspace that has replaced its original one at most once. */
   #hasRelocated = false;
-  readonly #decode: (value: Uint8Array) => T;
+  readonly #values: Values<T>;
+  #isReading = false;
   #watches: readonly ShardWatch[] = [];
   /** Per shard: the number of buffered changes, and the position that has been consumed. */
   #waiting: number[] = [];
@@ -149,13 +167,13 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     driver: ClientDriver,
     names: Names,
     placement: Placement | null,
-    decode: (value: Uint8Array) => T,
+    values: Values<T>,
     options: WatchOptions,
     relocate: () => Promise<Placement>,
   ) {
     this.#driver = driver;
     this.#names = names;
-    this.#decode = decode;
+    this.#values = values;
     this.#options = options;
     this.#relocate = relocate;
     const isOutdated = placement !== null && hasMoreShards(placement.shards, options.from ?? "");
@@ -430,7 +448,8 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
         this.#bytes += bytes;
         this.#waiting[shard]!++;
         const position = i === changes.length - 1 ? revision : null;
-        this.#buffer.push({ change: this.#outside(shard, change), shard, position, bytes });
+        const unread = change.kind === "set" && change.value === null && this.#values.get ? change.key : null;
+        this.#buffer.push({ change: this.#outside(shard, change), unread, shard, position, bytes });
       }
     }
     if (this.#bytes > this.#limit) for (const watch of this.#watches) watch.pause();
@@ -456,6 +475,10 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
   /** Delivers buffered changes to waiting readers. */
   #serve(): void {
     while (this.#nexts.length > 0) {
+      if (this.#buffer[0]?.unread) {
+        if (!this.#isReading) void this.#read(this.#buffer[0]);
+        break;
+      }
       const waiting = this.#buffer.shift();
       if (waiting !== undefined) {
         this.#bytes -= waiting.bytes;
@@ -471,6 +494,33 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     }
     if (this.#state === "open" && this.#bytes <= this.#limit / 2)
       for (const watch of this.#watches) watch.resume();
+  }
+
+  /** Only for a change that a reader is waiting for, so that large values do not pile up. */
+  async #read(waiting: Waiting<T>): Promise<void> {
+    const key = waiting.unread!;
+    this.#isReading = true;
+    try {
+      const value = bytesOrNull(await this.#values.get!(key));
+      waiting.change = {
+        ...this.#outside(waiting.shard, { kind: value ? "set" : "delete", key, value }),
+        reread: true,
+      } as Change<T>;
+      waiting.unread = null;
+    } catch (error) {
+      if (!(error instanceof KvorumError)) throw error;
+      if (error.code === "wrong-type") {
+        Object.assign(waiting.change, { invalid: invalidValue(error.message) });
+        waiting.unread = null;
+      } else if (isTransient(error) && this.#state === "open") await this.#driver.sleep(RETRY_MS);
+      else {
+        // `revision` stays before this change, so a later watch begins with it.
+        this.#buffer.length = 0;
+        this.#stop(error);
+      }
+    }
+    this.#isReading = false;
+    this.#serve();
   }
 
   /** Ends the watch at once, dropping buffered changes. */
@@ -505,7 +555,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
     }
     if (change.kind !== "set") return { kind: change.kind, key };
     const stored = change.value;
-    const value = stored === null ? undefined : attempted(() => this.#decode(stored));
+    const value = stored === null ? undefined : attempted(() => this.#values.decode(stored));
     return value instanceof InvalidValueError
       ? { kind: "set", key, value: undefined, invalid: value }
       : { kind: "set", key, value };

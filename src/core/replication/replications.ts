@@ -160,7 +160,8 @@ export interface QuorumSpec {
   /** The number of replicas that must have a write on disk before it is acknowledged. */
   readonly w: number;
   /**
-   * Other nodes stand in for replicas that cannot be reached, and hand over what they took. False: `strict`.
+   * Other nodes stand in for unreachable replicas, and reads may miss those writes until they are handed over.
+   * Default for a new keyspace: false, which is called strict.
    */
   readonly sloppy: boolean;
 }

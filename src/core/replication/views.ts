@@ -20,7 +20,8 @@
  *   lease for the group while the view is being made.
  * - V5. A node holds a lease while it is in contact with the system group. Its host answers no client without
  *   one, and checks it after reading or writing the state, so no node serves in a view that may have ended.
- *   Machines need not know of leases.
+ *   That trusts the clocks. So unless `raft.lease` is chosen, the host also reads the system group after a
+ *   linearizable read has arrived, and enters the views that it finds. Machines need not know of either.
  * - V6. A removed member returns as a learner, and then becomes the last member.
  * - V7. No view is established with fewer members than the keyspace's minimum (in-sync.ts), and a majority is
  *   `majorityIn` the view. If the remaining members satisfy V4 but are too few, other replicas are appended

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import {
   ambiguity,
   exactBytes,
+  durationAmbiguity,
   exactDuration,
   formatAge,
   formatBytes,
@@ -37,7 +38,8 @@ describe("reading", () => {
   ])("%j as a number", (text, value) => expect(parseNumber(text)).toBe(value));
 
   it.each<[string, number | null]>([
-    ["750", 750],
+    ["750", null],
+    ["0", 0],
     ["750ms", 750],
     ["5s", 5_000],
     ["5S", 5_000],
@@ -62,9 +64,14 @@ describe("reading", () => {
     ["", null],
   ])("%j as a duration", (text, value) => expect(parseDuration(text)).toBe(value));
 
-  it("in the unit that a command counts in", () => {
-    expect(parseDuration("5", "s")).toBe(5_000);
-    expect(parseDuration("5ms", "s")).toBe(5);
+  it.each([
+    ["600", "write 600s or 600ms"],
+    [" 0.5 ", "write 0.5s or 0.5ms"],
+    ["1M", "minutes or months"],
+    ["1,5s", "has a comma"],
+  ])("%j is an ambiguous duration", (text, why) => {
+    expect([parseDuration(text), parseSimpleDuration(text)]).toEqual([null, null]);
+    expect(durationAmbiguity(text)).toContain(why);
   });
 
   it.each<[string, number | null]>([
@@ -87,8 +94,8 @@ describe("reading", () => {
   ])("%j as a size", (text, value) => expect(parseBytes(text)).toBe(value));
 
   it("a simple duration is a whole number with one short unit", () => {
-    expect(["1500", "1500ms", "30s", "5m", "2h", "7d"].map(parseSimpleDuration)).toEqual([
-      1_500, 1_500, 30_000, 300_000, 7_200_000, 604_800_000,
+    expect(["0", "1500ms", "30s", "5m", "2h", "7d"].map(parseSimpleDuration)).toEqual([
+      0, 1_500, 30_000, 300_000, 7_200_000, 604_800_000,
     ]);
     for (const text of ["", "1M", "1.5s", "-1", "1m30s", "999999999999d"])
       expect(parseSimpleDuration(text)).toBeNull();

@@ -42,13 +42,20 @@ const DURATIONS: ReadonlyMap<string, number> = new Map(Object.entries({
   m: MINUTE, min: MINUTE, minute: MINUTE, h: HOUR, hr: HOUR, hour: HOUR, d: DAY, day: DAY,
 }));
 
-/**
- * Parses `5s`, `1.5 sec`, `1min`, `1m30s` or `PT5S`, case-insensitively, into milliseconds; null if invalid.
- * `alone` is the unit of a bare number.
- */
-export function parseDuration(text: string, alone: "ms" | "s" = "ms"): number | null {
-  const number = parseNumber(text);
-  if (number !== null) return number * DURATIONS.get(alone)!;
+/** `ambiguity` for durations. A bare number is seconds in Redis and HTTP, and milliseconds in JavaScript. */
+export function durationAmbiguity(text: string): string | null {
+  const given = text.trim();
+  if ((parseNumber(given) ?? 0) > 0) return `${given} has no unit: write ${given}s or ${given}ms`;
+  const count = /^([\d._]+)\s*M$/.exec(given)?.[1];
+  return count === undefined
+    ? ambiguity(text)
+    : `"${given}" could mean minutes or months: write ${count}m, or days as in 30d`;
+}
+
+/** Parses `5s`, `1.5 sec`, `1min`, `1m30s`, `PT5S` or `0` into milliseconds; null if invalid or ambiguous. */
+export function parseDuration(text: string): number | null {
+  if (parseNumber(text) === 0) return 0;
+  if (durationAmbiguity(text) !== null) return null;
   let rest = text.trim().replace(/^pt(?=\d)/i, "");
   let total = 0;
   let smallest = Infinity;
@@ -66,9 +73,10 @@ export function parseDuration(text: string, alone: "ms" | "s" = "ms"): number | 
   return smallest === Infinity ? null : Math.round(total * 1_000) / 1_000;
 }
 
-/** Only whole numbers with one short unit, as the HTTP API takes them: `1500`, `1500ms`, `30s`, `5m`, `2h`, `7d`. */
+/** Only whole numbers with one short unit, as the HTTP API takes them: `1500ms`, `30s`, `5m`, `2h`, `7d`; and `0`. */
 export function parseSimpleDuration(text: string): number | null {
-  const [, count, unit = "ms"] = /^(\d{1,12})(ms|s|m|h|d)?$/.exec(text) ?? [];
+  if (text === "0") return 0;
+  const [, count, unit = ""] = /^(\d{1,12})(ms|s|m|h|d)$/.exec(text) ?? [];
   const milliseconds = Number(count) * DURATIONS.get(unit)!;
   return Number.isSafeInteger(milliseconds) ? milliseconds : null;
 }

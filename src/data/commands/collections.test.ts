@@ -175,9 +175,11 @@ describe("collections too large to read at once", () => {
     const refused = { error: "ERR the collection is too large to be read at once; use SSCAN or HSCAN" };
     expect(shard.run("smembers", "s")).toEqual(refused);
     expect(shard.run("sunion", "s", "t")).toEqual(refused);
-    expect(shard.run("copy", "s", "t")).toEqual(refused);
+    expect(shard.run("copy", "s", "t")).toEqual({
+      error: expect.stringContaining("stores at most 250000 elements"),
+    });
     expect(shard.run("spop", "s", 1_000_001)).toEqual({
-      error: "ERR the reply would have too many elements; ask for fewer",
+      error: expect.stringMatching(/too many elements; ask for fewer.* removes 500000/),
     });
     expect(shard.run("sinter", "s", "t")).toEqual({ set: [] });
     expect(shard.run("scard", "s")).toBe(1_000_001);

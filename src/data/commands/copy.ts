@@ -9,7 +9,7 @@ import type { Args, CommandSpec, Plan, Planned } from "../engine/contract.ts";
 import type { DatabaseCall } from "../engine/database-call.ts";
 import { firstTwoKeys, writeCommand } from "../engine/define.ts";
 import { COLLECTION_TOO_LARGE, SYNTAX_ERROR } from "../engine/failures.ts";
-import { isCutShort, MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../engine/keys/elements.ts";
+import { isCutShort, maxElements, NOTHING_TO_LOAD, wholeCollection } from "../engine/keys/elements.ts";
 import {
   elementCount,
   expireAt,
@@ -83,7 +83,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
   const options = copyOptions(args);
   if (options instanceof Failure) return NOTHING_TO_LOAD;
   const header = findKey(records, context, keyArg(args, 0));
-  if (header === undefined || !isCollection(header) || elementCount(header) > MAX_ELEMENTS)
+  if (header === undefined || !isCollection(header) || elementCount(header) > maxElements())
     return NOTHING_TO_LOAD;
   if (!options.replace && findKey(records, context, keyArg(args, 1)) !== undefined) return NOTHING_TO_LOAD;
   return [wholeCollection(header)];
@@ -103,7 +103,7 @@ function* copy(records: RecordWriter, args: Args, context: ShardContext): Work {
     storeKey(records, context, to, old, withExpiry(header, context.version, expireAt(header)));
     return 1;
   }
-  if (elementCount(header) > MAX_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;
+  if (elementCount(header) > maxElements() || isCutShort(context)) return COLLECTION_TOO_LARGE;
   const space = newElementSpace(context.version);
   yield* inPieces(context.loaded[0]?.entries ?? [], ({ id, value }) => records.put(space, id, value));
   context.shard.offered.noteReplacement(to);

@@ -9,8 +9,8 @@ import { failureOrNull, keyArg, offsetArg, optionsIn } from "../engine/arguments
 import { clampToSafe } from "../engine/arguments/numbers.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { readCommand, writeCommand } from "../engine/define.ts";
-import { SYNTAX_ERROR } from "../engine/failures.ts";
-import { loadWhole, MAX_ELEMENTS } from "../engine/keys/elements.ts";
+import { COLLECTION_TOO_LARGE, SYNTAX_ERROR } from "../engine/failures.ts";
+import { loadWhole, maxElements } from "../engine/keys/elements.ts";
 import { headerType, typeName, withExpiry } from "../engine/records/header.ts";
 import { clearKey, findKey, storeKey } from "../engine/keys/keys.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
@@ -18,13 +18,10 @@ import type { Work } from "../engine/work.ts";
 import type { DataType } from "../types/descriptor.ts";
 import { DATA_TYPES, dataTypeOf } from "../types/table.ts";
 import type { Value } from "../types/value.ts";
-import { UnsupportedValue } from "./rdb/input.ts";
+import { TooManyElements, UnsupportedValue } from "./rdb/input.ts";
 import { isFromValkey, seal, unseal } from "./rdb/payload.ts";
 import { FIRST_EXPIRING_TYPE, FIRST_NEW_TYPE, readValue } from "./rdb/reader.ts";
-import type { Bounds } from "./rdb/strings.ts";
 import { writeValue } from "./rdb/writer.ts";
-
-const BOUNDS: Bounds = { elements: MAX_ELEMENTS, bytes: MAX_VALUE_BYTES };
 
 const BUSY_KEY = new Failure("BUSYKEY Target key name already exists.");
 const BAD_TTL = new Failure("ERR Invalid TTL value, must be >= 0");
@@ -34,7 +31,7 @@ const BAD_FRAME = new Failure("ERR DUMP payload version or checksum are wrong");
 const BAD_FORMAT = new Failure("ERR Bad data format");
 const HAS_PRODUCERS = new Failure("ERR Kvorum cannot restore a stream with idempotent producers");
 const FIELDS_EXPIRE = new Failure("ERR Kvorum cannot restore a hash whose fields expire");
-const TOO_LARGE = new Failure(`ERR Kvorum cannot dump more than ${BOUNDS.bytes} bytes`);
+const TOO_LARGE = new Failure(`ERR Kvorum cannot dump more than ${MAX_VALUE_BYTES} bytes`);
 
 /**
  * DUMP looks its key up once for each of these. That counts towards its cost, which is part of the log
@@ -54,7 +51,7 @@ function* dump(records: RecordReader, args: Args, context: ShardContext): Work {
   if (value instanceof Failure) return value;
   const body = new ByteWriter();
   const version = yield* writeValue(body, value);
-  return body.length > BOUNDS.bytes ? TOO_LARGE : yield* seal(body, version);
+  return body.length > MAX_VALUE_BYTES ? TOO_LARGE : yield* seal(body, version);
 }
 
 /** Returns the names of the given options. IDLETIME and FREQ concern eviction, so they are only validated. */
@@ -73,7 +70,8 @@ function restoreOptions(args: Args): ReadonlySet<string> | Failure {
   return given;
 }
 
-function* decode(payload: Uint8Array, upgraded: boolean): Work<Value | Failure> {
+function* decode(payload: Uint8Array, version: number): Work<Value | Failure> {
+  const upgraded = version >= SINCE.redis8;
   const body = yield* unseal(payload, upgraded);
   if (body === null) return BAD_FRAME;
   try {
@@ -81,10 +79,16 @@ function* decode(payload: Uint8Array, upgraded: boolean): Work<Value | Failure> 
     const typeByte = input.u8();
     if (typeByte >= FIRST_NEW_TYPE && !upgraded) return BAD_FORMAT;
     if (typeByte >= FIRST_EXPIRING_TYPE && !upgraded) return FIELDS_EXPIRE;
-    const value = yield* readValue(typeByte, input, BOUNDS, isFromValkey(payload));
+    const value = yield* readValue(
+      typeByte,
+      input,
+      { elements: maxElements(), bytes: MAX_VALUE_BYTES },
+      isFromValkey(payload),
+    );
     return value.type === "stream" && value.hasProducers === true ? HAS_PRODUCERS : value;
   } catch (error) {
     if (error instanceof CodecError) return BAD_FORMAT;
+    if (error instanceof TooManyElements && version >= SINCE.heldMemory) return COLLECTION_TOO_LARGE;
     if (error instanceof UnsupportedValue) return new Failure(`ERR Kvorum cannot restore ${error.message}`);
     throw error;
   }
@@ -98,7 +102,7 @@ function* restore(records: RecordWriter, args: Args, context: ShardContext): Wor
   const ttl = offsetArg(args[1]!);
   if (ttl instanceof Failure) return ttl;
   if (ttl < 0) return BAD_TTL;
-  const value = yield* decode(args[2]!, context.clusterVersion >= SINCE.redis8);
+  const value = yield* decode(args[2]!, context.clusterVersion);
   if (value instanceof Failure) return value;
 
   const expiry = options.has("absttl") ? ttl : clampToSafe(context.time + ttl);

@@ -6,6 +6,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { isByFrequency } from "../../core/keys/eviction.ts";
 import type { RangeRequest, RecordReader } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
+import { SINCE } from "../../core/versions.ts";
 import { keyArg, optionName } from "../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "../engine/contract.ts";
 import { readCommand, secondKey } from "../engine/define.ts";
@@ -36,6 +37,15 @@ const NO_IDLE_TIME = new Failure(
     "policies at runtime LRU and LFU data will take some time to adjust.",
 );
 
+export const READS_NOT_TRACKED = new Failure(
+  "ERR An LRU maxmemory policy is not selected, so reads are not tracked and the idle time is not known. " +
+    "Select one with CONFIG SET maxmemory-policy, or let unused keys expire.",
+);
+
+const IDLE_TIME_IN_LOG = new Failure(
+  "ERR Replicas see different reads, so OBJECT IDLETIME cannot run in a script or together with writes.",
+);
+
 const SUBCOMMAND_FACTS = new Map<string, SubcommandFacts>([
   ["encoding", { arity: 3, summary: "Names the encoding that Redis would choose", hasKey: true }],
   ["freq", { arity: 3, summary: "Tells how often the key is used, under an LFU policy", hasKey: true }],
@@ -63,7 +73,12 @@ const SUBCOMMANDS: Readonly<Record<string, (header: Header, context: ShardContex
   },
   idletime(header, context, key) {
     if (countsUses(context)) return NO_IDLE_TIME;
+    const { shard, meter, clusterVersion } = context;
+    if (!meter.isOutsideLog && clusterVersion >= SINCE.wholeAnswers) return IDLE_TIME_IN_LOG;
     const usedAt = Math.max(writtenAt(header, context), lastUse(context, key)?.time ?? 0);
+    // Tracking slows every read down. Without it, the time is known only if nothing was read since, to the second.
+    const mayBeRead = shard.bound?.tracksUses !== true && shard.uses.untrackedAt >= usedAt + 1000;
+    if (meter.isOutsideLog && mayBeRead) return READS_NOT_TRACKED;
     return Math.max(0, Math.floor((context.clock - usedAt) / 1000));
   },
   refcount: () => 1,

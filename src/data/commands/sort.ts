@@ -7,7 +7,7 @@ import { failureOrNull, keyArg, offsetArg, optionName } from "../engine/argument
 import type { Args, CommandSpec, Plan, Words } from "../engine/contract.ts";
 import { readCommand, writeCommand } from "../engine/define.ts";
 import { COUNT_TOO_LARGE, SYNTAX_ERROR, textOfKey, untilNul, WRONG_TYPE } from "../engine/failures.ts";
-import { loadWhole, MAX_ELEMENTS } from "../engine/keys/elements.ts";
+import { loadWhole, maxElements } from "../engine/keys/elements.ts";
 import { headerType, STRING, stringValue } from "../engine/records/header.ts";
 import { clearKey, EMPTY, findKey } from "../engine/keys/keys.ts";
 import { answering } from "../engine/plans.ts";
@@ -248,7 +248,7 @@ function* lookUp(
   elements: readonly Uint8Array[],
   patterns: readonly Pattern[],
 ): Work<Cell[] | Failure> {
-  if (elements.length * patterns.length > MAX_ELEMENTS) return COUNT_TOO_LARGE;
+  if (elements.length * patterns.length > maxElements()) return COUNT_TOO_LARGE;
   const cells: Cell[] = [];
   let bytes = 0;
   for (const element of elements) {

@@ -82,7 +82,7 @@ export interface CommandTraits {
   readonly acrossShards: "sum" | "array" | undefined;
   /**
    * Plans the command as a transaction when its keys are in several shards. Every multi-key command has a
-   * plan; `acrossShards` implies one.
+   * plan, or else `acrossShards`.
    */
   readonly apart: ((args: Args, databases: Databases) => Plan<Planned>) | undefined;
   /** The keyspace notification for a changed key. A removed key gets `del`, unless a rule overrides that. */

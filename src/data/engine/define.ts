@@ -7,7 +7,6 @@ import type { Failure, Reply } from "../../core/reply.ts";
 import type { Args, BinaryArgs, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
 import { checkingProtectedKeys, isDestructive } from "./keys/protected-keys.ts";
 import type { Cost } from "./limits/cost.ts";
-import { keyByKey } from "./plans.ts";
 import type { ShardContext } from "./state/shard-state.ts";
 import type { Work } from "./work.ts";
 
@@ -81,7 +80,7 @@ function complete(
     ranges: given.ranges,
     run: given.run,
     acrossShards: given.acrossShards,
-    apart: given.apart ?? (given.acrossShards && keyByKey(given.name, given.acrossShards)),
+    apart: given.apart,
     doc: given.doc,
     event: given.event,
     cannotMerge: given.cannotMerge,

@@ -12,20 +12,6 @@ export const answering = <Command extends Planned = Words>(
   reply: () => reply,
 });
 
-/** The same command for each key, with the replies added up or joined. */
-export const keyByKey =
-  (name: string, merge: "sum" | "array") =>
-  (keys: Args): Plan => ({
-    asks: [],
-    acts: () => ({
-      commands: keys.map((key) => [name, key]),
-      reply: (replies) =>
-        merge === "array"
-          ? (replies as readonly Reply[][]).flat()
-          : (replies as readonly number[]).reduce((sum, count) => sum + count, 0),
-    }),
-  });
-
 const setEach = (pairs: Args): Words[] =>
   pairs.flatMap((key, i): Words[] => (i % 2 === 0 ? [["set", key, pairs[i + 1]!]] : []));
 

@@ -69,6 +69,7 @@ export const stepsOfName = (bytes: number): number => bytes >>> 9;
 /** Accumulates the costs of the running command. The last three methods throw to reject the command. */
 export interface Account {
   readonly isPieceFull: boolean;
+  readonly maxElements: number;
   charge(steps: number): void;
   expect(steps: number): void;
   expectReply(bytes: number): void;

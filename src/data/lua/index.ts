@@ -7,7 +7,15 @@ export { call, calling } from "./runtime/callbacks.ts";
 export { first } from "./runtime/calls.ts";
 export { ResumableRun, suspend } from "./runtime/resumable.ts";
 export { run, useGlobals, type RunOptions } from "./runtime/run.ts";
-export { allocate, allocatedBytes, charge, LuaLimit, payForReading, stepsLeft } from "./runtime/state.ts";
+export {
+  allocate,
+  allocatedBytes,
+  charge,
+  hold,
+  LuaLimit,
+  payForReading,
+  stepsLeft,
+} from "./runtime/state.ts";
 export {
   type LuaFunction,
   LuaTable,

@@ -1,4 +1,7 @@
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { describe, expect, test } from "vitest";
+import { createGlobals } from "./index.ts";
 import { evaluate, inPieces } from "./lua.testkit.ts";
 
 const SHORT = { steps: 1000, maxSteps: 5000 };
@@ -77,5 +80,74 @@ describe("deferred copies", () => {
   ])("are charged by %s", (read) => {
     const source = `local s = ('a'):rep(7e5) for i = 1, 9 do local x = s .. i local _ = ${read} end`;
     expect(() => evaluate(source, options)).toThrow(exceeded("memory"));
+  });
+});
+
+describe("with a limit on what it holds", () => {
+  const MIB = 2 ** 20;
+  const run = (source: string) =>
+    inPieces(source, { heldBytes: 6 * MIB, memoryBytes: 20 * MIB }, { steps: 10_000, maxSteps: 1e9 }).results;
+  const LARGE = "('x'):rep(1e4)";
+
+  test.each([
+    "local t = {} for i = 1, 1e9 do t[i] = {} end",
+    `local t = {} for i = 1, 1e9 do t[${LARGE} .. i] = true end`,
+    `local t for i = 1, 1e9 do t = setmetatable({${LARGE}}, t) end`,
+    `local t = {} local function never() return t end for i = 1, 1e9 do t[i] = ${LARGE} end`,
+    `local f for i = 1, 1e9 do local g, s = f, ${LARGE} f = function() return function() return g, s end end end`,
+    `local function f(...) for i = 1, 1e9 do (...)[i] = ${LARGE} end end return pcall(f, {})`,
+    `local function f(s) return f(s:rep(2):sub(1, 1e5)) .. s end f(${LARGE})`,
+    `local t = {} for i = 1, 1e9 do t[i] = coroutine.wrap(function() local s = ${LARGE} coroutine.yield() end) t[i]() end`,
+    `return coroutine.wrap(function() local t = {} for i = 1, 1e9 do t[i] = ${LARGE} end end)()`,
+    `local t = {} for i = 1, 1e9 do t[i] = ${LARGE}:gmatch('x') end`,
+    `return ${LARGE}:gsub('x', function() return ${LARGE} end)`,
+  ])("what it keeps counts: %s", (source) => {
+    expect(() => run(source)).toThrow(exceeded("held"));
+  });
+
+  test.each([
+    "local t = {i, {}, ('x'):rep(1e4)} t.cycle = t",
+    `kept[i] = ${LARGE}:sub(1, 20)`,
+    `kept[i % 10] = ${LARGE}`,
+    `local s = ${LARGE} kept.last = function() return s end`,
+    `kept[i] = tostring({${LARGE}})`,
+  ])("its garbage does not: %s", (body) => {
+    expect(
+      run(`local kept = {} for i = 1, 1500 do ${body} end return collectgarbage('count') > 12 * 1024`),
+    ).toEqual([true]);
+  });
+
+  test("a substring counts while it is kept, and not as allocated", () => {
+    const source = (name: string): string =>
+      `local s, t = ('x'):rep(3e5), {} for i = 1, 1000 do ${name} = s:sub(1, 1e5) end return 1`;
+    expect(run(source("t.last"))).toEqual([1]);
+    expect(() => run(source("t[i]"))).toThrow(exceeded("held"));
+  });
+
+  test.each([
+    "s:sub(1, 36)",
+    "('%.36s'):format(s)",
+    "s:gsub('%z.*', '', 1)",
+    "struct.pack('c36', s)",
+    "('a'):gmatch(s)",
+    "(function() while #s > 36 do s = s:sub(#s / 3) end return s end)()",
+  ])("a small part does not keep its source in the heap: %s", (part) => {
+    setFlagsFromString("--expose-gc");
+    const collect = runInNewContext("gc") as () => void;
+    const used: number[] = [];
+    const measure = (): undefined => {
+      collect();
+      used.push(process.memoryUsage().heapUsed);
+    };
+    const source = `local t = {} measure()
+      for i = 1, 200 do local s = ('x'):rep(40) .. '\\0' .. ('y'):rep(1e5) s:byte(1) t[i] = ${part} end measure() return #t`;
+    const options = {
+      globals: createGlobals({ measure }),
+      heldBytes: 96 * MIB,
+      memoryBytes: 384 * MIB,
+      steps: 1e9,
+    };
+    expect(inPieces(source, options, { steps: 10_000, maxSteps: 1e9 }).results).toEqual([200]);
+    expect(used[1]! - used[0]!).toBeLessThan(8 * MIB);
   });
 });

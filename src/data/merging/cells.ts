@@ -4,7 +4,7 @@
  * yields 2.
  *
  * Increments never touch the register, and a write removes the amounts that it has seen. An unseen
- * increment survives (lattices/resettable-counter.ts).
+ * increment survives (lattices/resettable-counter.ts), but not the expiry of the counter that it added to (`current`).
  */
 import { binaryBytes, CodecError } from "../../core/bytes.ts";
 import { type ReplicaId, replicaId } from "../../core/ids.ts";
@@ -30,6 +30,7 @@ import {
   includesDot,
   inheriting,
   isRemoved,
+  type Lifetime,
   type Mutation,
   plainSubtotals,
   removedSubtotal,
@@ -163,12 +164,65 @@ export const COUNTER_EXPIRY: Write = {
 
 const isCounterExpiry = ({ stamp, value }: Write): boolean => stamp.wall === 0 && value.length === 0;
 
+/** When the write got its expiry, which ends at least all counts that had begun by then. */
+const setAt = ({ stamp, changedAt = 0 }: Write): number => Math.max(stamp.wall, changedAt);
+
+/** The greatest `began` or `after` of the subtotals that count. */
+export function latest(cell: Cell, time: keyof Lifetime): number {
+  let found = 0;
+  for (const one of cell.counts) if (!isRemoved(one)) found = Math.max(found, one.value[time]);
+  return found;
+}
+
+/** A count that began after a write's expiry proves that it has passed, before this replica's `.expire` has run. */
+const isOver = (write: Write, lastBegan: number): boolean =>
+  isExpired(write) || (write.expiry !== 0 && Math.max(write.expiry, setAt(write) + 1) <= lastBegan);
+
+/** The counts that began before this time have expired. */
+function horizonOf(cell: Cell): number {
+  let horizon = latest(cell, "after");
+  const lastBegan = latest(cell, "began");
+  if (!cell.writes.some(({ value }) => isOver(value, lastBegan))) return horizon;
+  const ranked = cell.writes.map(({ value }) => value).sort((a, b) => compareWrites(b, a));
+  for (const write of ranked) {
+    if (!isOver(write, lastBegan)) break;
+    // Only the winner's expiry was in force. That of a loser may still lie ahead.
+    horizon = Math.max(horizon, setAt(write) + 1, write === ranked[0] ? write.expiry : 0);
+  }
+  return horizon;
+}
+
+const isOutlived = ({ began }: Subtotal, horizon: number): boolean => began !== 0 && began < horizon;
+
+/**
+ * An increment belongs to the lifetime that it saw, and ends with it, however late it arrives. This is the cell without
+ * such increments, and without writes that are over. Joins keep both, so it does not depend on their order.
+ */
+function current(cell: Cell): Cell {
+  if (cell.counts.length === 0) return cell;
+  const [horizon, lastBegan] = [horizonOf(cell), latest(cell, "began")];
+  if (horizon === 0) return cell;
+  return {
+    writes: cell.writes.filter(({ value }) => !isOver(value, lastBegan)),
+    counts: cell.counts.filter(({ value }) => !isOutlived(value, horizon)),
+  };
+}
+
+/** The dots of the subtotals that have expired, but that no removal has seen. */
+export function outlivedDots(cell: Cell): Dot[] {
+  const horizon = horizonOf(cell);
+  return cell.counts.filter(({ value }) => isOutlived(value, horizon)).map(({ dot }) => dot);
+}
+
 /** False for an empty cell, and for a tombstone. */
-export const hasValue = (cell: Cell): boolean =>
-  cell.writes.some(({ value }) => !isExpired(value) && !isCounterExpiry(value)) || hasAmounts(cell);
+export function hasValue(stored: Cell): boolean {
+  const cell = current(stored);
+  return cell.writes.some(({ value }) => !isExpired(value) && !isCounterExpiry(value)) || hasAmounts(cell);
+}
 
 /** The same values without what only joins need, in the format that every release reads. */
-export function plainCell(cell: Cell): Cell {
+export function plainCell(stored: Cell): Cell {
+  const cell = current(stored);
   const live = cell.writes.filter(
     ({ value }) => !isExpired(value) && (!isCounterExpiry(value) || hasAmounts(cell)),
   );
@@ -215,8 +269,9 @@ export function withoutOwnRemoved(cell: Cell, self: ReplicaId): Cell {
 /** The write that a plain read returns: of concurrent writes, the one with the greatest stamp. */
 export function shown(cell: Cell): Write | undefined {
   let best: Write | undefined;
+  const lastBegan = cell.writes.length === 0 ? 0 : latest(cell, "began");
   for (const { value } of cell.writes)
-    if (!isExpired(value) && (best === undefined || compareWrites(value, best) > 0)) best = value;
+    if (!isOver(value, lastBegan) && (best === undefined || compareWrites(value, best) > 0)) best = value;
   return best;
 }
 
@@ -230,7 +285,7 @@ export function expiryOf(cell: Cell): number {
   // A counter's expiry without the counter, which was deleted or has yet to arrive.
   if (write !== undefined) return write.expiry || (write.changedAt ?? 1);
   let last = 0;
-  for (const { value } of cell.writes) last = Math.max(last, value.keptUntil!);
+  for (const { value } of cell.writes) last = Math.max(last, value.keptUntil ?? 0);
   for (const { value } of cell.counts) last = Math.max(last, value.removal.until);
   return last;
 }
@@ -245,7 +300,7 @@ export function isDue(cell: Cell, now: number): boolean {
  */
 export function textOf(cell: Cell): Uint8Array | undefined {
   const write = shown(cell);
-  if (!hasAmounts(cell)) return write?.value;
+  if (!hasAmounts(current(cell))) return write?.value;
   const number = numberOf(cell);
   return number === undefined ? write?.value : binaryBytes(String(number));
 }
@@ -254,7 +309,7 @@ export function textOf(cell: Cell): Uint8Array | undefined {
 export function numberOf(cell: Cell): Amount | undefined {
   const write = shown(cell);
   const base = write === undefined || isCounterExpiry(write) ? 0 : parseInteger(write.value);
-  return base === undefined ? undefined : sumOf(base, counterValue(cell.counts));
+  return base === undefined ? undefined : sumOf(base, counterValue(current(cell).counts));
 }
 
 /** A write that replaces everything visible. */
@@ -279,10 +334,30 @@ export function resolving(value: Uint8Array, stamp: Stamp, seen: (dot: Dot) => b
 
 export const ZERO = binaryBytes("0");
 
-/** Repeats the writes that only tell of expiry: a replica that lacks them would end the increment with an old value. */
-export function adding(by: Amount, namesRun: boolean): Mutation<Cell> {
+/** That of the counts and the value that an increment at `now` adds to, or else a new one. */
+function lifetimeOf(cell: Cell, now: number): Lifetime {
+  const after = horizonOf(cell);
+  const write = shown(cell);
+  let began = write === undefined ? Infinity : setAt(write);
+  for (const one of cell.counts)
+    if (!isRemoved(one) && one.value.began >= Math.max(after, 1)) began = Math.min(began, one.value.began);
+  return { began: Math.max(after, began === Infinity ? now : began), after };
+}
+
+/**
+ * Repeats the writes that only tell of expiry: a replica that lacks them would end the increment with an old value.
+ * With `now`, the increment records its lifetime.
+ */
+export function adding(by: Amount, namesRun: boolean, now?: number): Mutation<Cell> {
   return (cell, dot: Dot) => {
-    const { store, replaced } = counting(by, namesRun)(cell.counts, dot);
+    const lifetime = now === undefined ? undefined : lifetimeOf(cell, now);
+    // An own run that has expired is not continued. The new subtotal replaces it.
+    const ended = cell.counts.find(
+      (one) => one.dot.replica === dot.replica && isOutlived(one.value, lifetime?.after ?? 0),
+    );
+    const added = counting(by, namesRun, lifetime)(ended ? counterStores.empty : cell.counts, dot);
+    const { store } = added;
+    const replaced = ended ? [ended.dot] : added.replaced;
     if (cell.writes.length === 0) return { store: { writes: writes.empty, counts: store }, replaced };
     const repeated = cell.writes.filter(({ value }) => isExpired(value) || isCounterExpiry(value));
     return { store: { writes: repeated, counts: store }, replaced: [...writes.dots(repeated), ...replaced] };

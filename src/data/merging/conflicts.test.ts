@@ -106,7 +106,7 @@ test.each([
 );
 
 test.each([
-  ["INCRBY k #", "GET k", ["DEL k", "SET k 0", "MSET k 0", "PEXPIRE k 0", "PEXPIRE k 5", ".flush"]],
+  ["INCRBY k #", "GET k", ["DEL k", "SET k 0", "MSET k 0", "PEXPIRE k 0", ".flush"]],
   ["HINCRBY k f #", "HGET k f", ["HDEL k f", "HSET k f 0", "DEL k", ".flush"]],
   ["ZINCRBY k # m", "ZSCORE k m", ["ZREM k m", "ZADD k 0 m", "ZREMRANGEBYRANK k 0 0", "DEL k"]],
 ])("%s at a replica that lacks a removal does not bring back the removed amount", (add, read, removals) => {
@@ -322,4 +322,21 @@ test.each(["INCRBY k 5", "SET k old"])("a resolution does not bring back the exp
   expect(b.run(".resolve", "k", token, "1")).toEqual(a.run("SET", "other", "1"));
   meet(a, b);
   expect(b.run(".siblings", "k")).toEqual([expect.anything(), ["1"]]);
+});
+
+test.each([
+  [13, null],
+  [12, "1"],
+])("at cluster version %i, an INCR that an expiry has not seen leaves %s", (version, left) => {
+  const [a, b] = threeReplicas("latest");
+  a.clusterVersion = b.clusterVersion = version;
+  run(a, "INCRBY k 60");
+  b.pull(a);
+  run(b, "PEXPIRE k 5");
+  b.time += 10;
+  run(b, ".expire");
+  run(a, "INCR k");
+  b.pull(a);
+  a.pull(b);
+  expect([a.run("GET", "k"), b.run("GET", "k")]).toEqual([left, left]);
 });

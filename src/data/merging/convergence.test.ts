@@ -441,3 +441,97 @@ test("no change of an expiry brings back a value that a deletion has seen", () =
     tries(20, 600),
   );
 });
+
+const WINDOW_MS = 100;
+
+/** The arguments of a rate limiter's PEXPIRE, by the reply to its INCR. Anything may happen between the two. */
+const LIMITERS: Readonly<Record<string, (count: number) => readonly (string | number)[] | null>> = {
+  "if it gave 1": (count) => (count === 1 ? [WINDOW_MS] : null),
+  "if there is none": () => [WINDOW_MS, "NX"],
+  "every time": () => [WINDOW_MS],
+};
+
+const skews = fc.tuple(fc.nat(150), fc.nat(150), fc.nat(150));
+
+test.each(Object.entries(LIMITERS))(
+  "INCR, and EXPIRE %s, leaves no counter without an expiry",
+  (_, expiryAfter) => {
+    fc.assert(
+      fc.property(
+        steps,
+        fc.infiniteStream(fc.nat(5)),
+        fc.oneof(fc.constant([0, 0, 0]), skews),
+        (script, choices, ahead) => {
+          const story = new Story("latest");
+          for (const [at, one] of story.replicas.entries()) one.time += ahead[at]!;
+          const unsent: (readonly (string | number)[])[][] = [[], [], []];
+          const finish = (at: number): void => {
+            for (const words of unsent[at]!.splice(0)) story.replicas[at]!.run("PEXPIRE", "a", ...words);
+          };
+          for (const step of script) {
+            const choice = choices.next().value as number;
+            for (const one of story.replicas) one.time += 7 * choice;
+            if (step.do !== "write") story.take(step);
+            else if (choice === 0) story.replicas[step.at]!.run(".expire");
+            else {
+              finish(step.at);
+              const words = expiryAfter(story.replicas[step.at]!.run("INCR", "a") as number);
+              if (words !== null) unsent[step.at]!.push(words);
+              if (choice > 2) finish(step.at);
+            }
+          }
+          for (const at of [0, 1, 2]) finish(at);
+          story.heal();
+          for (const one of story.replicas) expect(one.run("PTTL", "a")).not.toBe(-1);
+          story.replicas[0]!.time += 10_000;
+          story.heal();
+          const items = story.replicas[0]!.items();
+          for (const one of story.replicas) {
+            expect(one.items()).toEqual(items);
+            expect(one.run("INCR", "a")).toBe(1);
+            checkRecords(one);
+          }
+        },
+      ),
+      tries(20, 600),
+    );
+  },
+);
+
+test.each([
+  ["EXPIRE", [["INCR"], ["PEXPIRE", WINDOW_MS]]],
+  ["SET", [["SET", 0, "PX", WINDOW_MS]]],
+] as const)(
+  "a window that began with %s takes its increments with it, and leaves those of the next",
+  (_, opening) => {
+    fc.assert(
+      fc.property(steps, steps, (during, later) => {
+        const story = new Story("latest");
+        const [first, second] = story.replicas as [Replica, Replica];
+        // The others may count before they hear of the expiry, and go on after it has passed.
+        for (const [at, [name, ...args]] of opening.entries()) {
+          first.run(name, "a", ...args);
+          if (at === 0) for (const other of story.replicas.slice(1)) other.pull(first);
+        }
+        for (const step of during) {
+          if (step.do === "write") story.replicas[step.at]!.run("INCR", "a");
+          else if (step.do !== "wait" && step.do !== "restart") story.take(step);
+        }
+        for (const one of story.replicas) one.time += WINDOW_MS;
+        const starters = [first, second].filter((one) => one.run("GET", "a") === null);
+        for (const one of story.replicas) if (one.run("GET", "a") !== null) one.run("INCR", "a");
+        for (const one of starters) {
+          expect(one.run("INCRBY", "a", 1000)).toBe(1000);
+          one.run("PEXPIRE", "a", 60_000);
+        }
+        for (const step of later) {
+          if (step.do !== "write") story.take(step);
+          expect(story.replicas[0]!.run("GET", "a")).toMatch(/^[12]000$/);
+        }
+        story.heal();
+        for (const one of story.replicas) expect(one.run("GET", "a")).toBe(String(1000 * starters.length));
+      }),
+      tries(20, 600),
+    );
+  },
+);

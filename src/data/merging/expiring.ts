@@ -12,7 +12,7 @@ import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/arguments
 import type { Args } from "../engine/contract.ts";
 import type { MergingCommand, MergingWriter } from "./access.ts";
 import { STRING } from "./address.ts";
-import { type Cell, cells, COUNTER_EXPIRY, expiryOf, shown } from "./cells.ts";
+import { type Cell, cells, COUNTER_EXPIRY, expiryOf, latest, outlivedDots, shown } from "./cells.ts";
 import { NEVER_EXPIRES } from "./registers.ts";
 
 const NO_COLLECTIONS = new Failure(
@@ -25,14 +25,20 @@ function setExpiry(writer: MergingWriter, key: string, cell: Cell, expiry: numbe
   if (!writer.keepsTombstones) return rewriteExpiry(writer, key, cell, expiry);
   const write = shown(cell);
   const { stamp, value, changedAt = 0 } = write ?? COUNTER_EXPIRY;
-  const changed = { stamp, value, expiry, changedAt: Math.max(writer.now, changedAt + 1) };
+  const changed = {
+    stamp,
+    value,
+    expiry,
+    changedAt: Math.max(writer.now, changedAt + 1, latest(cell, "began")),
+  };
   // Without its counter, the expiry would look like that of a deleted one.
   const counter = { writes: [], counts: cell.counts };
   if (stamp.wall === 0) writer.editCell(key, STRING, "", { store: counter, replaced: cells.dots(counter) });
   if (write !== undefined) return writer.amendShown(key, cell, changed);
   writer.changeCell(key, STRING, "", ({ writes }, dot) => ({
     store: { writes: [{ dot, value: changed }], counts: [] },
-    replaced: writes.map((expired) => expired.dot),
+    // The expired writes may be all that tells of the end of these subtotals.
+    replaced: [...writes.map((expired) => expired.dot), ...outlivedDots(cell)],
   }));
 }
 

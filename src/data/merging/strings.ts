@@ -2,6 +2,7 @@
 import { binaryString } from "../../core/bytes.ts";
 import { isMonotonic } from "../../core/replication/replications.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
+import { SINCE } from "../../core/versions.ts";
 import { integerArg, keyArg } from "../engine/arguments/arguments.ts";
 import { EXPIRY_UNITS, type ExpiryUnit, positiveExpireMoment } from "../engine/arguments/expiry-time.ts";
 import { addIntegers, type Int } from "../engine/arguments/numbers.ts";
@@ -115,7 +116,8 @@ function add(writer: MergingWriter, key: string, by: Int): Reply {
   if (sum === undefined) return WOULD_OVERFLOW;
   // End an expired cell first, so that the increment does not add to it.
   if (cell === undefined) writer.expire(key);
-  writer.changeCell(key, STRING, "", adding(by, writer.removesForGood));
+  const now = writer.clusterVersion >= SINCE.counterLifetimes ? writer.now : undefined;
+  writer.changeCell(key, STRING, "", adding(by, writer.removesForGood, now));
   return sum;
 }
 

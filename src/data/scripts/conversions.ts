@@ -20,13 +20,14 @@ import {
   allocate,
   charge,
   formatNumber,
+  hold,
   LuaError,
   LuaTable,
   payForReading,
   typeOf,
   type Value,
 } from "../lua/index.ts";
-import { MAX_OUTPUT_BYTES, MAX_REPLY_DEPTH, ScriptLimit } from "./limits.ts";
+import { HELD_BYTES, MAX_OUTPUT_BYTES, MAX_REPLY_DEPTH, ScriptLimit } from "./limits.ts";
 
 /** As `redis.setresp` chooses it. */
 export type Protocol = 2 | 3;
@@ -112,6 +113,7 @@ export function toReply(result: Value, protocol: Protocol): Reply {
   };
   const convert = (value: Value, depth: number): Reply => {
     charge(STEPS_PER_VALUE);
+    hold(typeof value === "string" || value instanceof LuaTable ? HELD_BYTES.string : HELD_BYTES.other);
     if (typeof value === "string") return bytesOf(counted(value));
     if (typeof value === "number") return integerOf(value);
     if (typeof value === "boolean") return protocol === 3 ? value : value ? 1 : null;

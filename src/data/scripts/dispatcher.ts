@@ -1,14 +1,13 @@
 /** Implements `redis.call`: finds the command, checks it against the script's scope, and starts it. */
 import { binaryString } from "../../core/bytes.ts";
 import { databaseOfKeyspace } from "../../core/keys/databases.ts";
-import { keyGroupOf } from "../../core/placement/hash-slot.ts";
-import { firstSlotsOf } from "../../core/placement/slots.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import { coversChannel } from "../commands/channel-grants.ts";
 import { copyWithin } from "../commands/copy.ts";
 import { OTHER_DATABASE } from "../commands/databases.ts";
+import { listOwnKeys } from "./old-data/own-keys.ts";
 import { OLD_LIMITS, refuseBlock } from "./old-data/rules.ts";
 import { admitsArguments, optionName } from "../engine/arguments/arguments.ts";
 import type { Args, BinaryArgs, CommandSpec, FindCommand } from "../engine/contract.ts";
@@ -22,8 +21,8 @@ import { isTask, type Task } from "../engine/work.ts";
 import { allocatedBytes, formatNumber, type Value } from "../lua/index.ts";
 import type { Protocol } from "./conversions.ts";
 import { type Limits, MAX_OUTPUT_BYTES, ScriptLimit } from "./limits.ts";
+import { refuseListing } from "./listings.ts";
 import { info, Listeners, NO_LISTENERS } from "./outside.ts";
-import { listOwnKeys } from "./own-keys.ts";
 import {
   NEWER_SERVER_COMMANDS,
   NOT_ALLOWED,
@@ -42,6 +41,8 @@ export interface Runner {
   readonly isShardFull: boolean;
   /** What its writes hold in memory. */
   readonly bufferedBytes: number;
+  /** What its writes count towards `MAX_HELD_BYTES`. */
+  readonly heldBytes: number;
   count(accesses: number): void;
   perform(spec: CommandSpec, args: Args): Reply | Task<Reply>;
 }
@@ -57,9 +58,6 @@ const NO_WORDS = new Failure("ERR Please specify at least one argument for this 
 const BAD_WORD = new Failure("ERR Lua redis lib command arguments must be strings or integers");
 const UNKNOWN = new Failure("ERR Unknown Redis command called from script");
 const READ_ONLY = new Failure("ERR Write commands are not allowed from read-only scripts.");
-const NO_WHOLE_SHARD = new Failure(
-  "ERR A script cannot list or count the keys of a keyspace that is placed by range, or was resharded",
-);
 const NO_PUBSUB = new Failure("ERR The user executing the script can't run this command or subcommand");
 const NO_CHANNEL = new Failure(
   "ERR The user executing the script can't publish to the channel mentioned in the command",
@@ -137,7 +135,7 @@ export class Dispatcher implements Server {
   }
 
   get isUpgraded(): boolean {
-    return (this.runner.conditions.clusterVersion ?? 1) >= SINCE.scriptNeeds;
+    return this.#version >= SINCE.scriptNeeds;
   }
 
   get database(): number | null {
@@ -183,30 +181,35 @@ export class Dispatcher implements Server {
     return call instanceof Failure ? call : this.#refuse(call) === null;
   }
 
-  *perform(name: string, args: Args): Task<Reply> {
-    const { spec } = this.#names(name);
-    const { unit, slots, isKeyGroup, shard, shards } = this.#scope;
-    if (spec?.keys(args).length !== 0) return yield* this.#perform(name, args);
-    const list = (isOwn: (key: Uint8Array) => boolean): Task<Reply> =>
-      listOwnKeys(isOwn, (...call) => this.#perform(...call), name, args);
-    if (isKeyGroup === true) {
-      this.lacksKeys ||= slots?.takesAllWrites(firstSlotsOf(shard, shards)) === false;
-      return this.lacksKeys ? NOT_HERE : yield* list((key) => keyGroupOf(key) === shard);
-    }
-    if (unit !== undefined) return NO_WHOLE_SHARD;
-    if (slots === undefined) return yield* this.#perform(name, args);
-    if ((this.runner.conditions.clusterVersion ?? 1) < SINCE.reshardedScans) return NO_WHOLE_SHARD;
-    if (name !== ".dbsize" || slots.phase !== "idle")
-      return yield* list((key) => slots.takesWrites(binaryString(key)));
-    // A shard's count ignores moves, so that the sum over all shards is right at any time.
-    const count = yield* this.#perform(name, args);
-    return typeof count === "number" ? count + slots.imported - slots.purged : count;
+  refuseListing(pattern: string): Failure | null {
+    if (this.#version < SINCE.wholeAnswers) return null;
+    this.runner.count(this.#scope.others.length >>> 3);
+    const refusal = refuseListing(this.#scope, pattern);
+    if (refusal === NOT_HERE) this.lacksKeys = true;
+    return refusal;
   }
 
-  *#perform(name: string, args: Args): Task<Reply> {
+  get #version(): number {
+    return this.runner.conditions.clusterVersion ?? 1;
+  }
+
+  *perform(name: string, args: Args): Task<Reply> {
+    const perform = (...call: [string, Args]): Task<Reply> => this.#performOnShard(...call);
+    if (this.#version >= SINCE.wholeAnswers || this.#names(name).spec?.keys(args).length !== 0)
+      return yield* perform(name, args);
+    const reply = yield* listOwnKeys(this.#scope, this.#version, this.lacksKeys, perform, name, args);
+    if (reply === NOT_HERE) this.lacksKeys = true;
+    return reply;
+  }
+
+  *#performOnShard(name: string, args: Args): Task<Reply> {
     const { spec } = this.#names(name);
     const started = spec === undefined ? UNKNOWN : this.runner.perform(spec, args);
-    return isTask(started) ? yield* started : started;
+    const reply = isTask(started) ? yield* started : started;
+    const { slots } = this.#scope;
+    // A shard's count ignores moves, so that the sum over all shards is right at any time.
+    const hasMoved = name === ".dbsize" && typeof reply === "number" && slots !== undefined;
+    return hasMoved ? reply + slots.imported - slots.purged : reply;
   }
 
   publish(channel: Uint8Array, message: Uint8Array): number {
@@ -255,8 +258,7 @@ export class Dispatcher implements Server {
     if (command instanceof Failure) return command;
     if (!admitsArguments(command.arity, args.length)) return WRONG_ARITY;
     if (named.isBlockingPop) return NOT_ALLOWED;
-    const { clusterVersion = 1 } = this.runner.conditions;
-    if (clusterVersion >= SINCE.redis8) return { command, args, given };
+    if (this.#version >= SINCE.redis8) return { command, args, given };
     return refuseBlock(named.name, words[0] as string, args) ?? { command, args, given };
   }
 
@@ -266,7 +268,7 @@ export class Dispatcher implements Server {
       return this.runner.limits === OLD_LIMITS
         ? NOT_ALLOWED
         : (NEWER_SERVER_COMMANDS.get(name) ?? NOT_ALLOWED);
-    const version = Math.max(SINCE.scripts, this.runner.conditions.clusterVersion ?? 1);
+    const version = Math.max(SINCE.scripts, this.#version);
     if (spec === undefined || isInternal || spec.peerVersion > version) return UNKNOWN;
     // `lasting` and `resolve` commands need preparation before they enter the log, which a script cannot
     // provide.

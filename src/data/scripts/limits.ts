@@ -3,8 +3,9 @@
  * them part of the log's semantics: changing a limit or a price needs a new cluster version.
  *
  * - A short `redis.call` takes about 50 steps. Storing an argument of 1 MB takes about 450,000.
- * - A metamethod cannot pause. In a long script, at the latest after 5,000,000 steps, it cannot call a command
- *   that reads a range from disk, such as `SMEMBERS`, and its other commands cost up to 250 steps for each access.
+ * - A metamethod cannot pause. In a long script, at the latest after 5,000,000 steps or 100,000 elements read, it
+ *   cannot call a command that reads a range from disk, such as `SMEMBERS`, and its other commands
+ *   cost up to 250 steps for each access.
  * - A write counts as two accesses, plus one for each 256 bytes. A command that computes, such as `LCS`, counts
  *   its steps instead if that number is higher.
  */
@@ -32,18 +33,30 @@ export const LIMITS: Limits = {
   accessesPerTurn: 4000,
 };
 
+/**
+ * What a script may hold at one time, from `SINCE.heldMemory` on: its values, the records that it has written, its
+ * messages and its reply. With the copy that V8 makes of a string, twice as much must fit a heap of 256 MiB.
+ */
+export const MAX_HELD_BYTES = 96 * MIB;
+/** The part of the heap that a written record, a message, or an element of the reply takes. Their bytes lie outside it. */
+export const HELD_BYTES = { record: 256, message: 320, string: 112, other: 32 };
+
 /** A script that takes more steps starts over in the form that can pause. */
 export const MAX_DIRECT_STEPS = 500_000;
 /** Only one call of a library function or a metamethod can make a piece longer than `steps`. */
 export const PIECES = { steps: 100_000, maxSteps: 20_000_000 };
 /** A script can start over until it has taken so many steps. Its replies are not kept beyond that. */
 export const MAX_RECORDED_STEPS = 5_000_000;
+/** Nor, from `SINCE.heldMemory` on, beyond this size of the replies that have elements, since no census counts them. */
+export const MAX_RECORDED_BYTES = 4 * MIB;
+/** From `SINCE.heldMemory` on, a script keeps at most so many loaded records for its later commands. */
+export const MAX_KEPT_RECORDS = 50_000;
 /** Step limit for all abandoned passes together. */
 export const MAX_REPLAYED_STEPS = 50_000_000;
 /** Limit on the writes that wait for the script's end. */
 export const MAX_BUFFERED_BYTES = 256 * MIB;
 /** A node runs one script at a time that has allocated and written more. This affects no result. */
-export const LARGE_SCRIPT_BYTES = 16 * MIB;
+export const LARGE_SCRIPT_BYTES = 8 * MIB;
 export const BUFFERED_RECORD_BYTES = 128;
 /** Limit on the reply and on all published messages. */
 export const MAX_OUTPUT_BYTES = 16 * MIB;
@@ -53,6 +66,7 @@ const excesses = ({ steps, memoryBytes, accesses }: Limits) => ({
   steps: `took more than ${steps} steps`,
   piece: `took more than ${PIECES.maxSteps} steps in one call of a library function or a metamethod`,
   memory: `allocated more than ${memoryBytes / MIB} MiB`,
+  held: `held more than ${MAX_HELD_BYTES / MIB} MiB at one time, in values, writes and its reply`,
   depth: "nested its calls too deeply",
   replays: "had to wait too often, for the disk or for long commands",
   wait: "had to wait for the disk in a metamethod",

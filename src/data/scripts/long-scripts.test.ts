@@ -1,5 +1,7 @@
-import { describe, expect, test } from "vitest";
-import { call, plain, Shard } from "../data.testkit.ts";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { call, type Plain, plain, Shard } from "../data.testkit.ts";
+import { MAX_ELEMENTS, ofProcess } from "../engine/limits/cost.ts";
+import type { Operation } from "../engine/log/batch.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
 import type { RunStep } from "../shard/apply.ts";
 import { evaluate, failure, placed, send } from "./scripts.testkit.ts";
@@ -143,4 +145,102 @@ test("cjson writes fields in Redis' order, and as older nodes do until all are u
   const script = "return cjson.encode({z=1,a=2,m=3,b=4})";
   expect(evaluate(new Shard(), script)).toBe('{"a":2,"b":4,"m":3,"z":1}');
   expect(evaluate(oldShard(), script)).toBe('{"z":1,"a":2,"m":3,"b":4}');
+});
+
+test("a script may hold 96 MiB, or 384 MiB in an entry from before version 13, and its writes count too", () => {
+  const keeping = (megabytes: number): string =>
+    `local t = {} for i = 1, ${megabytes} do t[i] = ('x'):rep(1e6) end`;
+  const [shard, old] = [new Shard(), new Shard()];
+  old.clusterVersion = 12;
+  const held = failure(/held more than 96 MiB/);
+  expect([shard, old].map((each) => evaluate(each, `${keeping(110)} return #t`))).toEqual([held, 110]);
+  expect(evaluate(shard, `for round = 1, 10 do ${keeping(30)} end return 1`)).toBe(1);
+  expect(evaluate(shard, `${keeping(97)} return #t`)).toBe(97);
+  expect(evaluate(shard, `${keeping(97)} for i = 1, 20000 do redis.call('set', i, i) end`)).toEqual(held);
+  expect(shard.machine.keys).toBe(0);
+});
+
+test("a transaction reads 500,000 elements from version 13 on, and a read outside the log as many as its process allows", () => {
+  const shard = new Shard();
+  shard.run("sadd", "s", "a", "b", "c");
+  const draw = call("srandmember", "s", -300_000);
+  const refusals = (): boolean[] =>
+    (shard.order({ kind: "transaction", watched: [], calls: [draw, draw] }) as Plain[]).map(
+      (each) => !Array.isArray(each),
+    );
+  expect(refusals()).toEqual([false, true]);
+  shard.clusterVersion = 12;
+  expect(refusals()).toEqual([false, false]);
+
+  onTestFinished(() => void (ofProcess.maxReadElements = MAX_ELEMENTS));
+  ofProcess.maxReadElements = 2;
+  expect(shard.run("smembers", "s")).toEqual(failure(/too large/));
+  expect(evaluate(shard, "return #redis.call('smembers', 's')")).toBe(3);
+});
+
+test("a command returns a script 100,000 elements from version 13 on", () => {
+  const shard = new Shard();
+  shard.run("sadd", "s", "a", "b", "c");
+  const draw = (count: number): Plain => evaluate(shard, `return #redis.call('srandmember', 's', -${count})`);
+  expect([draw(100_000), draw(100_001)]).toEqual([100_000, failure(/^ERR/)]);
+  shard.clusterVersion = 12;
+  expect(draw(100_001)).toBe(100_001);
+});
+
+test("substrings that a short script has let go of do not count", () => {
+  const script = "local s, n = ('x'):rep(3e5), 0 for i = 1, 5000 do n = n + #s:sub(1, 1e5) end return n";
+  expect(evaluate(new Shard(), script)).toBe(5e8);
+});
+
+describe("a transaction or a log entry stores 250,000 elements from version 13 on", () => {
+  const numbers = (length: number, from = 0): number[] => Array.from({ length }, (_, i) => from + i);
+  const shard = new Shard();
+  const most = call("copy", "large", "copy", "replace");
+  const more = call("copy", "s", "other", "replace");
+  const refused = failure(/stores at most 250000 elements/);
+
+  beforeAll(() => {
+    for (let from = 0; from < 249_000; from += 3000) shard.run("sadd", "large", ...numbers(3000, from));
+    shard.run("sadd", "s", ...numbers(1500));
+    shard.run("zadd", "long", ...numbers(400).flatMap((i) => [i, String(i).padEnd(200)]));
+    shard.run("zadd", "z", ...numbers(5000));
+  });
+
+  test("whichever command stores or removes them, but for small pops and whole sets", () => {
+    const whole = (name: string, key = "s"): Uint8Array => shard.read(call(name, key)) as Uint8Array;
+    const large = [
+      more,
+      call("sunionstore", "other", "s"),
+      call("zrangestore", "other", "long", 0, -1),
+      call("restore", "other", 0, whole("dump")),
+      call("restore", "other", 0, whole("dump", "long")),
+      call(".import", "other", whole(".export")),
+      call("zremrangebyrank", "z", 1, -1),
+    ];
+    const small = [call("zpopmin", "z"), call("zremrangebyrank", "z", 0, -1)];
+    const replies = shard.transaction([most, ...large, ...small]);
+    expect(replies).toEqual([1, ...large.map(() => refused), expect.any(Array), 2499]);
+  });
+
+  test("a write that the others of its entry leave no room for can be repeated", () => {
+    expect(shard.write(most, more).map(plain)).toEqual([1, failure(/^OVERLOADED/)]);
+    expect(shard.write(more)).toEqual([1]);
+  });
+
+  test("a prepared transaction is refused as a whole", () => {
+    const later = { reads: [], writes: [] };
+    const step = { type: "prepare", id: "t", waits: false, decider: 1, timeoutMs: 1000, later };
+    const prepare = { kind: "transaction", watched: [], calls: [most, more], step } as unknown as Operation;
+    expect(shard.order(prepare)).toEqual([expect.any(Number), refused]);
+  });
+
+  test("a larger collection is not read for another shard", () => {
+    shard.run("sadd", "large", ...numbers(1001, -1001));
+    expect(shard.transaction([call(".export", "large")])).toEqual([failure(/more than 250000 elements/)]);
+  });
+
+  test("an older entry is applied as it was", () => {
+    shard.clusterVersion = 12;
+    expect(shard.transaction([most, more])).toEqual([1, 1]);
+  });
 });

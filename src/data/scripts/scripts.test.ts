@@ -1,4 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
+import { hashSlotOfText, keyGroupOf, shardOfSlot } from "../../core/placement/hash-slot.ts";
+import { SINCE } from "../../core/versions.ts";
 import { bytes, call, type Plain, plain, Shard } from "../data.testkit.ts";
 import type { CommandCall } from "../engine/contract.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
@@ -157,4 +159,42 @@ test("searching a long list does not make a script start over each time", () => 
   const script =
     "for i = 1, 1e6 do end for i = 1, 80 do redis.call('lrem', 'l', 0, i) end return redis.call('llen', 'l')";
   expect(evaluate(shard, script)).toBe(1420);
+});
+
+test("a script lists keys only if no match can lie outside its shard", () => {
+  const shard = new Shard();
+  const own = { shard: shardOfSlot(hashSlotOfText("{a}"), 4), shards: 4 };
+  const cases: readonly (readonly [Partial<Scope>, allowed: string, refused: string, why: RegExp])[] = [
+    [
+      { others: ["carts"] },
+      "cache:* carts cart:* [^c]* x*",
+      "* *:1 car* carts:1 c?rts:* [a-d]*",
+      /keyspaces/,
+    ],
+    [{ keyspace: "carts" }, "carts:* carts:a?", "* carts* cart?:* other:*", /keyspaces/],
+    [own, "{a}* x:{a}:? \\{a\\}* {a}", "* *{a}* ?{a}* {a* {}{a}* {b}* {b}", /shards/],
+    [{ ...own, keyspace: "_db1" }, "{a}*", "*", /shards/],
+  ];
+  for (const [scope, allowed, refused, why] of cases) {
+    const run = (call: string, pattern = ""): unknown =>
+      send(shard, ["eval", `redis.call(${call}) return 1`, 0, pattern], scope);
+    for (const call of ["'keys', ARGV[1]", "'scan', 0, 'match', ARGV[1]"]) {
+      for (const pattern of allowed.split(" ")) expect([pattern, run(call, pattern)]).toEqual([pattern, 1]);
+      for (const pattern of refused.split(" "))
+        expect([pattern, run(call, pattern)]).toEqual([pattern, failure(why)]);
+    }
+    for (const call of ["'dbsize'", "'randomkey'", "'scan', 0"]) expect(run(call)).toEqual(failure(why));
+  }
+});
+
+test("in an entry from before version 13, a script lists the keys of its shard", () => {
+  const shard = new Shard();
+  shard.clusterVersion = SINCE.wholeAnswers - 1;
+  shard.run("set", "a", 1);
+  const script = "return {redis.call('keys', '*'), redis.call('dbsize'), redis.call('randomkey')}";
+  for (const scope of [
+    { others: ["carts"], shards: 4 },
+    { isKeyGroup: true, shard: keyGroupOf(Buffer.from("a")), shards: 8 },
+  ])
+    expect(send(shard, ["eval", script, 0], scope)).toEqual([["a"], 1, "a"]);
 });

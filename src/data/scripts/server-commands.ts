@@ -30,6 +30,8 @@ export interface Server {
   /** The script's database. Null in entries from before there were several. */
   readonly database: number | null;
   perform(name: string, args: Args): Task<Reply>;
+  /** Null if the shard has all keys that fit the pattern. */
+  refuseListing(pattern: string): Failure | null;
   /** Returns the number of listeners. */
   publish(channel: Uint8Array, message: Uint8Array): number;
   info(args: Args): Reply;
@@ -75,9 +77,9 @@ export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
     echo: read(2, (_, [text]) => text!),
     select: read(2, select),
     time: read(1, time),
-    dbsize: read(1, (server) => server.perform(".dbsize", [])),
-    randomkey: read(1, (server) => server.perform(".randomkey", [])),
-    keys: read(2, keys),
+    dbsize: read(1, (server) => server.refuseListing("*") ?? server.perform(".dbsize", [])),
+    randomkey: read(1, (server) => server.refuseListing("*") ?? server.perform(".randomkey", [])),
+    keys: read(2, (server, args) => server.refuseListing(binaryString(args[0]!)) ?? keys(server, args)),
     scan: read(-2, (server, args) => scan(server, ".scan", undefined, args)),
     hscan: elementScan(".hscan"),
     sscan: elementScan(".sscan"),
@@ -170,6 +172,11 @@ function* scan(
   if (from === null) return new Failure("ERR invalid cursor");
   const options = parseScanOptions(rest, name.slice(1), server.isUpgraded ? ["novalues"] : []);
   if (options instanceof Failure) return options;
+  const refusal =
+    key === undefined
+      ? server.refuseListing(options.match === null ? "*" : binaryString(options.match))
+      : null;
+  if (refusal !== null) return refusal;
   // A script that returns the cursor to its caller, as Bull's removeJobs does, relies on COUNT to bound its
   // work.
   const shortest = key === undefined && server.cursors.size === 0 ? 1 : MIN_STEP_RECORDS;

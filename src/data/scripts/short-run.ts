@@ -93,6 +93,7 @@ class ShortRun implements Runner {
   readonly limits = LIMITS;
   readonly isShardFull = false;
   readonly bufferedBytes = 0;
+  readonly heldBytes = 0;
   readonly #script: Script;
   readonly #context: OperationContext;
 

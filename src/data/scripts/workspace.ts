@@ -3,9 +3,11 @@
  */
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
+import { SINCE } from "../../core/versions.ts";
 import { OperationContext } from "../commands/operation-context.ts";
 import { OLD_LIMITS } from "./old-data/rules.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
+import { Meter } from "../engine/limits/meter.ts";
 import { newElementSpace } from "../engine/records/header.ts";
 import { countRead } from "../engine/keys/key-counts.ts";
 import type { BatchHeader } from "../engine/log/batch.ts";
@@ -15,7 +17,16 @@ import { TrialRecords } from "../engine/transactions/trial-records.ts";
 import { isTask, isWork, PAUSE, PIECE, type Task, type Work } from "../engine/work.ts";
 import type { Runner } from "./dispatcher.ts";
 import { guessedRange, noteFields } from "./field-names.ts";
-import { BUFFERED_RECORD_BYTES, LIMITS, type Limits, MAX_BUFFERED_BYTES, ScriptLimit } from "./limits.ts";
+import {
+  BUFFERED_RECORD_BYTES,
+  HELD_BYTES,
+  LIMITS,
+  type Limits,
+  MAX_BUFFERED_BYTES,
+  MAX_HELD_BYTES,
+  MAX_KEPT_RECORDS,
+  ScriptLimit,
+} from "./limits.ts";
 import { Savepoint } from "./savepoint.ts";
 
 const ACCESSES_PER_LOAD = 200;
@@ -58,8 +69,10 @@ export class Workspace implements RecordWriter, Runner {
    * Since `SINCE.costs`, a command is also charged for computation and is subject to the command limits.
    */
   readonly #isMetered: boolean;
+  #keptRecords = 0;
   #accesses = 0;
   #bufferedBytes = 0;
+  heldBytes = 0;
   #nextPause: number;
 
   /** Must end in `commit` or `discard`. */
@@ -69,7 +82,7 @@ export class Workspace implements RecordWriter, Runner {
     this.#records = records;
     this.#earlier = new EarlierRecords(records, shard.version);
     this.#trial = new TrialRecords(this.#earlier);
-    this.#context = new OperationContext(shard, context.noteExpiry);
+    this.#context = new OperationContext(shard, context.noteExpiry, new Meter({ inScript: true }));
     this.#context.scope = scope;
     this.#isMetered = context.meter.inForce;
     this.limits = this.#isMetered ? LIMITS : OLD_LIMITS;
@@ -115,12 +128,18 @@ export class Workspace implements RecordWriter, Runner {
       (value?.length ?? 0) +
       (replaced === undefined ? BUFFERED_RECORD_BYTES + id.length : -(replaced?.length ?? 0));
     if (this.#bufferedBytes > MAX_BUFFERED_BYTES && this.#isMetered) throw new ScriptLimit("writes");
+    if (replaced === undefined) this.heldBytes += HELD_BYTES.record + id.length;
+    if (this.heldBytes > MAX_HELD_BYTES && this.#limitsHeld) throw new ScriptLimit("held");
     this.#trial.put(space, id, value);
   }
 
   drop(space: string): void {
     this.count(2);
     this.#trial.drop(space);
+  }
+
+  get #limitsHeld(): boolean {
+    return (this.conditions.clusterVersion ?? 1) >= SINCE.heldMemory;
   }
 
   get records(): RecordWriter {
@@ -166,7 +185,9 @@ export class Workspace implements RecordWriter, Runner {
       context.loaded = loaded;
     }
     const started = this.#run(spec, args, start);
-    return isTask(started) ? yield* started : started;
+    const reply = isTask(started) ? yield* started : started;
+    context.loaded = [];
+    return reply;
   }
 
   #begin(): void {
@@ -179,7 +200,6 @@ export class Workspace implements RecordWriter, Runner {
   #run(spec: CommandSpec, args: Args, start: number): Reply | Task<Reply> {
     const context = this.#context;
     context.shard.history.command = spec.id;
-    context.shard.onScriptCommand?.(spec);
     context.misses = 0;
     const result = this.#isMetered
       ? context.meter.run(spec, this, args, context)
@@ -233,7 +253,11 @@ export class Workspace implements RecordWriter, Runner {
     const range = (yield { type: "load", requests: [request] })![0]!;
     this.count(ACCESSES_PER_LOAD);
     for (const { id, value } of range.entries) this.count(1 + ((id.length + value.length) >>> 8));
-    if (isFromStart && !range.more) (this.#loaded ??= new Map()).set(space, range);
+    const kept = this.#keptRecords + 1 + range.entries.length;
+    if (isFromStart && !range.more && (kept <= MAX_KEPT_RECORDS || !this.#limitsHeld)) {
+      (this.#loaded ??= new Map()).set(space, range);
+      this.#keptRecords = kept;
+    }
     return range;
   }
 }

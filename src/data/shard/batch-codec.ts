@@ -29,7 +29,7 @@ import { decodeStep, encodeStep } from "../engine/log/transaction-steps.ts";
 import { commandById } from "./command-table.ts";
 
 /** The cluster version that each format stands for, from format 1 on. */
-const FORMAT_VERSIONS: readonly number[] = [1, 4, 5, 6, 7, 8, 9, 10, 11, 12];
+const FORMAT_VERSIONS: readonly number[] = [1, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13];
 const STEP = 4;
 const SERIAL = 5;
 

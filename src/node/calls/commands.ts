@@ -12,7 +12,7 @@ import { ACKS, isMerging, promisesOf } from "../../core/replication/replications
 import { Failure, type Reply } from "../../core/reply.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import { plural } from "../../core/text/plural.ts";
-import type { Args, CommandCall } from "../../data/engine/contract.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
 import {
   type DatabaseCall,
   databaseKeysOf,
@@ -158,11 +158,20 @@ export function splitByShard(table: RoutingTable, call: DatabaseCall): readonly 
   if (groups.every((other) => other === group) && !runsApart(table, call))
     return [{ group, call, positions: keys.map((_, i) => i) }];
   if (call.spec.acrossShards === undefined) return null;
-  return [...new Set(groups)].map((target) => {
-    const positions = groups.flatMap((other, i) => (other === target ? [i] : []));
-    const args: Args = positions.map((i) => call.args[keys[i]!]!);
-    return { group: target, call: { spec: call.spec, args, database: databaseOfCall(call) }, positions };
-  });
+  const isAtomic = call.spec.access === "write" && groups.every((each) => table.takesNumberedWrites(each));
+  return isAtomic ? null : partsByShard(call, (key, database) => table.groupOf(key, database));
+}
+
+/** For a command whose arguments are all keys. */
+export function partsByShard(call: DatabaseCall, groupOf: RoutingTable["groupOf"]): readonly Part[] {
+  const { spec, args } = call;
+  const database = databaseOfCall(call);
+  const byGroup = groupBy([...args.keys()], (at) => groupOf(args[at]!, database));
+  return [...byGroup].map(([group, positions]) => ({
+    group,
+    call: { spec, args: positions.map((at) => args[at]!), database },
+    positions,
+  }));
 }
 
 function refuseTooLarge(
@@ -206,7 +215,11 @@ const tooMuch = (bytes: number): Failure =>
  * Puts the replies of all parts together, as the command would have answered in one shard. The first error
  * wins.
  */
-export function mergeReplies(call: CommandCall, parts: readonly Part[], replies: readonly Reply[]): Reply {
+export function mergeReplies(
+  call: CommandCall,
+  parts: readonly Pick<Part, "positions">[],
+  replies: readonly Reply[],
+): Reply {
   const failure = replies.find((reply) => reply instanceof Failure);
   if (failure !== undefined) return failure;
   if (call.spec.acrossShards === "sum") {

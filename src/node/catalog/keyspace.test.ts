@@ -15,7 +15,7 @@ const refusal = (declared: Omit<KeyspaceDeclaration, "name">, nodes?: number) =>
 };
 
 describe("defaults of a declaration", () => {
-  test("quorum: three replicas, majority R and W, sloppy, latest write wins", () => {
+  test("quorum: three replicas, majority R and W, sloppy as in old logs, latest write wins", () => {
     expect(declare({ replication: "quorum" })).toMatchObject({
       replication: "quorum",
       replicas: 3,

@@ -226,7 +226,7 @@ function sizeLimitText({ maxBytes = 0, eviction = "noeviction" }: KeyspaceLimits
   return maxBytes === 0 ? "" : `, at most ${plural(maxBytes, "byte")} (${eviction})`;
 }
 
-/** Such as `quorum (r 2, w 2, sloppy), 3 replicas, 8 shards`. */
+/** Such as `quorum (r 2, w 2, strict), 3 replicas, 8 shards`. */
 export function summaryOf(spec: KeyspaceSpec): string {
   if (isExternal(spec.replication)) return `stored in ${spec.replication}`;
   const placed = spec.placement === "spread" ? "" : `, placed by ${spec.placement}`;
@@ -276,6 +276,7 @@ function quorumSpec(
       `${given.join(", ")} cannot be chosen with ${replication}, which ${ACKNOWLEDGES[replication]}: leave it out, or choose replication quorum.`,
     );
   }
+  // Only commands of releases before 2.0 leave `sloppy` open (strict-quorums.ts).
   const { r = majorityOf(n), w = majorityOf(n), sloppy = true } = wanted ?? {};
   for (const [name, value] of [
     ["r", r],

@@ -14,7 +14,8 @@ class HistoryStory extends Story {
   readonly #spec: KeyspaceDeclaration;
 
   constructor(choice: Omit<KeyspaceDeclaration, "name">, peerVersion = PEER_VERSION, seed = 1) {
-    super({ peerVersion, defaultShards: 1, seed });
+    // Only by its lease can a primary that is cut off show the versions that will be lost.
+    super({ peerVersion, defaultShards: 1, seed, raft: { lease: true } });
     this.#spec = { name: "c", shards: 1, ...choice };
     this.create();
   }

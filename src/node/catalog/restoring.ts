@@ -3,23 +3,23 @@
  *
  * - A watch whose keys are all closed gets its events once they are open, or ends with `compacted` if the restore
  *   has outgrown the history.
- * - Scans, counts, and keys that a script does not declare, are refused only if the whole keyspace is closed.
- *   `DBSIZE`, `SCAN` and `KEYS` skip such a keyspace unless a pattern leads to it. While `default` is closed, they
- *   work only with another keyspace's prefix.
+ * - Scans and counts fail if they may reach closed keys (`closed-listings.ts`).
+ * - Keys that a script does not declare are refused only if the whole keyspace is closed.
  * - A replica that is cut off serves what it had before, where its protocol allows that.
  */
+import { prefixIn } from "../../api/objects/keys.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { closedKeysText } from "../../core/reasons.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
 import { keyArg } from "../../data/engine/arguments/arguments.ts";
-import type { CommandSpec } from "../../data/engine/contract.ts";
-import { INDEXED_TYPES } from "../../data/engine/records/header.ts";
+import type { CommandCall, CommandSpec } from "../../data/engine/contract.ts";
 import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import { declaredKeysOf } from "../../data/engine/state/scope.ts";
 import { holdsWholeShard, namedKeys } from "../../data/engine/transactions/holds.ts";
-import { selectorOf } from "../../data/shard/backup/selection.ts";
+import { selectorOf, stretchesOf } from "../../data/shard/backup/selection.ts";
+import { type ClosedStretch, firstReached, type Reached } from "./closed-listings.ts";
 import type { CatalogCommand, ClaimedKeys, RestoreCommand } from "./command-types.ts";
 import { openHandovers } from "./handovers.ts";
 import { contradiction, type Outcome, type Refusal } from "./refusal.ts";
@@ -172,15 +172,6 @@ const RESTORING: ReadonlySet<string> = new Set([".restore", ".restore-vacate", "
 const isMaintenance = ({ name, housekeeping }: CommandSpec): boolean =>
   housekeeping || RESTORING.has(name) || name.startsWith(".range-");
 
-/** What lists or counts the keys of a shard. */
-const LISTINGS: ReadonlySet<string> = new Set([
-  ".scan",
-  ".range-scan",
-  ".randomkey",
-  ".dbsize",
-  ...INDEXED_TYPES.map(({ index }) => index.list),
-]);
-
 const sentenceOf = (closed: ClosedKeys | undefined): string | null =>
   closed === undefined ? null : closedKeysText(closed.keyspace);
 
@@ -217,10 +208,13 @@ export class ClosedShards {
   readonly keyspaces: readonly string[];
   readonly patterns: NonNullable<NodeStatus["restoringPatterns"]>;
   readonly #byGroup = new Map<GroupId, Closure[]>();
+  readonly #stretches = new Map<GroupId, readonly ClosedStretch[]>();
   readonly #restoring: readonly ClosedKeys[];
+  readonly #catalog: Catalog;
 
   constructor(catalog: Catalog, restoring: readonly ClosedKeys[]) {
     this.#restoring = restoring;
+    this.#catalog = catalog;
     this.keyspaces = [...new Set(restoring.map(({ keyspace }) => keyspace))];
     const byPrefix = new Set(
       restoring.flatMap(({ keyspace, match }) => (match === undefined ? keyspace : [])),
@@ -265,10 +259,30 @@ export class ClosedShards {
     return sentenceOf(closed.find(({ selects }) => keys.some(selects)));
   }
 
-  /** The same for a client's command without keys. */
-  whyClosedAsWhole(group: GroupId, name: string): string | null {
-    if (name === ".flush") return sentenceOf(this.#byGroup.get(group)?.[0]);
-    return LISTINGS.has(name) ? sentenceOf(this.wholeOf(group)) : null;
+  /** Undefined if no key of the shard is closed. */
+  whyPartlyClosed(group: GroupId): string | undefined {
+    return sentenceOf(this.#byGroup.get(group)?.[0]) ?? undefined;
+  }
+
+  /** The first closed keys that a client's command without keys may reach. */
+  reachedBy(group: GroupId, call: CommandCall): Reached | undefined {
+    const closed = this.#byGroup.get(group);
+    if (closed === undefined) return undefined;
+    if (call.spec.name === ".flush") return closed[0];
+    if (!this.#stretches.has(group)) {
+      const all = closed.flatMap((each) =>
+        stretchesOf(each, each.keyspace).map((stretch) => ({ keyspace: each.keyspace, ...stretch })),
+      );
+      this.#stretches.set(
+        group,
+        all.sort((a, b) => (a.from < b.from ? -1 : 1)),
+      );
+    }
+    const isDefault = keyspaceNamed(this.#catalog, DEFAULT_KEYSPACE)?.groups.includes(group) === true;
+    return firstReached(this.#stretches.get(group)!, call, (beginning) => {
+      const name = prefixIn(beginning).slice(0, -1);
+      return !isDefault || isDatabase(name) || keyspaceNamed(this.#catalog, name) === undefined;
+    });
   }
 
   /** A merge waits while a smaller run fills some of its keys. */

@@ -18,6 +18,7 @@ import { dryRun } from "../catalog/dry-run.ts";
 import type { HandoverRequest } from "../catalog/handovers.ts";
 import { whyCannotBegin } from "../catalog/planner/tolerance.ts";
 import { isRangeCommand, refuseUnranged } from "../catalog/ranges.ts";
+import { strictByDefault } from "../catalog/strict-quorums.ts";
 import { type CatalogResult, noGroup, noNode } from "../catalog/refusal.ts";
 import { CATALOG_VERSION_TOPIC, type CatalogProgress } from "../catalog/restoring.ts";
 import { whyOverShardLimit, whyPlanOverShardLimit } from "../catalog/shard-limit.ts";
@@ -201,7 +202,9 @@ export class Administration {
     this.#withCurrentCatalog(done, (catalog) => {
       if (!isPlanned(catalog)) done(failed("upgrade-pending", BELOW_FLOOR_TEXT));
       else
-        this.#ifItFits(command, done, () => done(this.#whyNotPropose(command) ?? dryRun(catalog, command)));
+        this.#ifItFits(command, done, () =>
+          done(this.#whyNotPropose(command) ?? dryRun(catalog, strictByDefault(catalog, command))),
+        );
     });
   }
 
@@ -351,7 +354,7 @@ export class Administration {
   change(command: CatalogCommand, done: (result: CatalogResult) => void): void {
     if (this.#node.isBelowFloor() && !isAllowedBelowFloor(command))
       return done(failed("no-leader", BELOW_FLOOR_TEXT));
-    const remote = { type: "change", command } as const;
+    const remote = { type: "change", command: strictByDefault(this.#node.table().catalog, command) } as const;
     if (command.type === "views-next") this.#decideInThisTerm(remote, done);
     else this.#route(SYSTEM_GROUP, remote, done);
   }

@@ -200,7 +200,14 @@ test.each(["raft", "primary", "chain", "active"] as const)(
 
 test("a pinned keyspace has no stand-ins outside its region", () => {
   const story = new Growth({ nodes: 5, siteOf: (host) => ({ region: host < "n3" ? "eu" : "us" }) });
-  story.createKeyspace({ name: "a", shards: 1, replication: "quorum", replicas: 2, regions: ["eu"] });
+  story.createKeyspace({
+    name: "a",
+    shards: 1,
+    replication: "quorum",
+    quorum: { sloppy: true },
+    replicas: 2,
+    regions: ["eu"],
+  });
   story.host("n2").crash();
   story.pass(1000);
   story.answers([story.ask("n1", "set a:k v"), story.ask("n5", "set a:k v")]);

@@ -6,6 +6,7 @@ import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 
 const SUSPENDED_MS = 2500;
+const LEASES = { raft: { lease: true } };
 
 /** What the former leader answers to a linearizable read and to one of bounded staleness, before any news. */
 function readsOnWaking(
@@ -43,17 +44,16 @@ function readsOnWaking(
 
 describe.each(["raft", "primary", "chain", "active"] as const)("%s", (replication) => {
   test("a leader whose clocks show a suspension serves no stale read", () => {
-    expect(readsOnWaking(replication, "put right")).toEqual(["new", "new"]);
+    expect(readsOnWaking(replication, "put right", LEASES)).toEqual(["new", "new"]);
   });
 
-  test("without leases, a linearizable read is current even if no clock shows the suspension", () => {
-    expect(readsOnWaking(replication, "behind", { raft: { lease: false } })[0]).toBe("new");
+  test("by default, a linearizable read is current even if no clock shows the suspension", () => {
+    expect(readsOnWaking(replication, "behind")[0]).toBe("new");
   });
 });
 
 test("the extended lease of a leader with far followers ends with a suspension", () => {
-  expect(readsOnWaking("raft", "put right", { network: { delayMin: 120, delayMax: 121 } })).toEqual([
-    "new",
-    "new",
-  ]);
+  expect(
+    readsOnWaking("raft", "put right", { ...LEASES, network: { delayMin: 120, delayMax: 121 } }),
+  ).toEqual(["new", "new"]);
 });

@@ -36,6 +36,7 @@ export interface ReplicaHost {
   readonly activeGroups: ActiveGroupCounter;
   readonly elections: Elections;
   readonly largeWork: LargeWork;
+  readonly largeReads: LargeWork;
   /** The event-loop lag of this node and its peers, by which answers are delayed. */
   lateness(): Millis;
   /** The round trip to allow for, to the farthest of these nodes; 0 if all are near. */

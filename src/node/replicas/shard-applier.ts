@@ -21,7 +21,6 @@ import type { AttemptId } from "../../data/engine/log/transaction-steps.ts";
 import { type ReadStep, ShardMachine } from "../../data/shard/apply.ts";
 import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import { internalCall, internalCallOf } from "../../data/shard/internal-call.ts";
-import { tryOut } from "../../data/shard/space-need.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
 import { Evictor, type EvictorHost } from "./eviction/evictor.ts";
 import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "./hosting/applier.ts";
@@ -206,19 +205,12 @@ export class ShardApplier implements Applier {
   }
 
   read(operation: Operation, now: Millis): ReadRun {
-    return this.#host.quarantineGuard.read(operation, this.#read(operation, now), refusedRead);
-  }
-
-  #read(operation: Operation, now: Millis): ReadRun {
-    if (operation.kind === "command") return new ShardRead(this.#reading, operation, now);
-    if (operation.mode !== "rehearsal") throw new InvariantError("a transaction is not a read");
-    const trial = tryOut(this.#records, this.meta(), operation.calls, Math.floor(now));
-    return {
-      next(loaded?: readonly LoadedRange[]): RunStep {
-        const { done, value } = trial.next(loaded);
-        return done === true ? { type: "done", replies: [value] } : value;
-      },
-    };
+    if (operation.kind !== "command") throw new InvariantError("a transaction is not a read");
+    return this.#host.quarantineGuard.read(
+      operation,
+      new ShardRead(this.#reading, operation, now),
+      refusedRead,
+    );
   }
 
   meta(): Uint8Array {
@@ -244,7 +236,7 @@ export class ShardApplier implements Applier {
       return;
     }
     const call = internalCall(".next-expiry");
-    const run = this.#read({ kind: "command", ...call }, 0);
+    const run = new ShardRead(this.#reading, call, 0);
     const answer = (reply: Reply): void => {
       if (typeof reply === "number" && reply >= 0) this.#noteExpiry(reply);
     };

@@ -123,7 +123,9 @@ export function diagnose(
   const isShown = ({ code }: Note): boolean => !ignored.includes(code);
   const problems = [...found, ...further].filter((each) => isShown(each) && !noted.includes(each.code));
   const notes = [
-    ...found.flatMap(({ code, text, advice }) => (noted.includes(code) ? { code, text, advice } : [])),
+    ...[...found, ...further].flatMap(({ code, text, advice }) =>
+      noted.includes(code) ? { code, text, advice } : [],
+    ),
     ...statuses.flatMap(givingWay),
     ...statuses.flatMap(processNotes),
     ...stoppedCopies(statuses, false),
@@ -481,8 +483,7 @@ function* storageProblems({ name, obstacle, storage }: NodeStatus): Iterable<Pro
     yield warning(
       "disk-full",
       `The disk of ${name} is full`,
-      "Enlarge the volume or delete data. The node accepts writes again as soon as there is room. " +
-        "To let scripts or workers empty a Redis queue, see the setting storage.drainWhenFull.",
+      "Enlarge the volume or delete data. The node accepts writes again as soon as there is room.",
     );
   else if (storage.problem !== null)
     yield warning(

@@ -120,7 +120,7 @@ describe("the arithmetic of a quorum", () => {
   });
 
   test("is not promised for the time in which others stand in for replicas", () => {
-    expect(explained(quorum(3, 2, 2)).quorum!.text).toContain("--strict refuses such writes");
+    expect(explained(quorum(3, 2, 2)).quorum!.text).toContain("without --sloppy refuses such writes");
     expect(explained(quorum(3, 2, 2)).reads.text).toContain("unless a stand-in");
     const strict = explained(quorum(3, 2, 2, false));
     expect(strict.quorum!.text).not.toContain("stand in");

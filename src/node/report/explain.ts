@@ -254,6 +254,8 @@ const failoverUnderViews = (replicas: number, text: string): Particular["failove
       : `${text} While any node is so busy that it answers late for seconds on end, the wait grows by up to 5 s, so that this node can still serve.`,
 });
 
+const VIEW_CHECK = "Without raft.lease, it first asks the system group whether it is still in sync.";
+
 const WEAKER_READS =
   "Sequential and stale reads are served by any replica. Sequential ones see at least what this client has seen: " +
   "they are sequentially consistent within one shard, and not across shards. Stale ones can have a bound.";
@@ -279,8 +281,8 @@ function primary(spec: KeyspaceSpec): Particular {
       replicas: 1,
       consistency: promisesOf("primary").consistency,
       text:
-        `${linearizableReads(ack === "primary")}. While it has a lease, the primary answers them at once, and any other ` +
-        `replica from its own state, after it has asked the primary what is acknowledged. ${WEAKER_READS}`,
+        `${linearizableReads(ack === "primary")}. Any replica answers them from its own state, a backup after it has asked ` +
+        `the primary what is acknowledged. ${VIEW_CHECK} ${WEAKER_READS}`,
     },
     survives: survivalUnderViews(
       spec,
@@ -309,8 +311,8 @@ function chain(spec: KeyspaceSpec): Particular {
       replicas: 1,
       consistency: promisesOf("chain").consistency,
       text:
-        "Reads are linearizable, and any replica answers them from its own state: at once when it knows of no unfinished write, otherwise after it has asked " +
-        `the last one what is finished. ${WEAKER_READS}`,
+        "Reads are linearizable, and any replica answers them from its own state: by itself when it knows " +
+        `of no unfinished write, otherwise after it has asked the last one what is finished. ${VIEW_CHECK} ${WEAKER_READS}`,
     },
     survives: survivalUnderViews(spec, false),
     quorum: null,
@@ -342,7 +344,7 @@ function active(spec: KeyspaceSpec): Particular {
       consistency: promisesOf("active").consistency,
       text:
         `${linearizableReads(answer === "first")}: a read gets a place in the order, and the front end answers it ` +
-        `from its own state once it has executed all writes before it. ${WEAKER_READS}`,
+        `from its own state once it has executed all writes before it. ${VIEW_CHECK} ${WEAKER_READS}`,
     },
     survives: survivalUnderViews(
       spec,
@@ -504,7 +506,7 @@ function arithmeticOf(n: number, spec: QuorumSpec): QuorumArithmetic {
     : `R + W ≤ N (${r} + ${w} ≤ ${n}): a read may ask only replicas that a write has not reached, and miss it.`;
   const standingIn =
     readsSeeNewest && sloppy
-      ? " This does not hold while other nodes stand in for replicas; --strict refuses such writes instead."
+      ? " This does not hold while other nodes stand in for replicas; a keyspace without --sloppy refuses such writes instead."
       : "";
   const writing = writesMeet
     ? ` W > N/2 (${w} of ${n}): any two writes have a replica in common.`

@@ -47,7 +47,7 @@ test("one node is down and the link between the others breaks, while all groups 
 
 test("a node that stands in for replicas of a quorum reaches two of them, but serves no read", () => {
   withoutBridges();
-  const story = storyWith(4, [{ name: "data", replication: "quorum" }]);
+  const story = storyWith(4, [{ name: "data", replication: "quorum", quorum: { sloppy: true } }]);
   const [a, b, c, other] = byRole(story, "data") as [string, string, string, string];
   story.cluster.network.block([...partitions.halves([a], [b, c]), ...partitions.halves([b], [c])]);
   story.pass(3000);

@@ -94,6 +94,8 @@ export const PROBLEM_CODES = {
     "replicas-joining": "New replicas do not count towards a majority yet. Stop no node meanwhile.",
     "few-voters": "The system group has fewer than three voters, and stops when one is down.",
     "lone-founder": "A node could found a second cluster if it lost its disk. Set its `clusterId`.",
+    "group-held": "A dead letter holds up its group in a queue, until it is retried or removed.",
+    "job-hangs": "A job has been running for over 15 minutes.",
     "hidden-keys": "Keys in `default` cannot be reached, because a keyspace has their prefix.",
     unchecked: "A check could not be made, because a node was unreachable or your user lacks a role.",
   },

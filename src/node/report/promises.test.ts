@@ -56,7 +56,7 @@ test.each(CHOICES)("explain gives the numbers of the table for %j", (given) => {
 const CONDITIONS = {
   majority: /on a majority \|.*\| a majority of the shard's replicas is up/,
   view: /\| (a majority of all nodes and a majority of the shard's replicas are up|the same as `chain`)/,
-  quorum: /at W of N replicas.*\| W nodes are up for writes, R replicas for reads/,
+  quorum: /at W of N replicas.*\| W replicas are up for writes, R for reads/,
   one: /at one replica \|.*\| one replica is up/,
   engine: /etcd/,
 } as const;

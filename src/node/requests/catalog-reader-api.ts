@@ -15,8 +15,6 @@ export interface CatalogReader {
   lacks(group: GroupId): boolean;
   /** For a group that the caller has not found. Without a refusal, it surely does not exist. */
   confirmMissing(group: GroupId, done: (refusal: Failure | null) => void): void;
-  /** Whether a restore has closed all keys of the shard. */
-  isClosed(group: GroupId): boolean;
   /** The shards that keep the scripts of pinned keyspaces. */
   pinnedScriptHomes(): readonly GroupId[];
   /** Refuses if a restore has closed any keys of the shard. */

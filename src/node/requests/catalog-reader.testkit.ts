@@ -4,7 +4,6 @@ import type { CatalogReader } from "./catalog-reader-api.ts";
 export const currentCatalog = (): CatalogReader => ({
   catchUp: (done) => done(null),
   confirmMissing: (_group, done) => done(null),
-  isClosed: () => false,
   refuseFlush: () => null,
   settings: () => ({}),
   onSettings: () => undefined,

@@ -76,17 +76,13 @@ export class NodeCatalogReader implements CatalogReader {
     else this.catchUp((refusal) => done(this.#host.table().group(group) === undefined ? refusal : BEHIND));
   }
 
-  isClosed(group: GroupId): boolean {
-    return this.#host.table().closed?.wholeOf(group) !== undefined;
-  }
-
   pinnedScriptHomes(): readonly GroupId[] {
     return pinnedScriptHomes(this.#host.table().catalog);
   }
 
   refuseFlush(group: GroupId): Failure | null {
-    const why = this.#host.table().closed?.whyClosedAsWhole(group, ".flush") ?? null;
-    return why === null ? null : failureReply("contended", why);
+    const why = this.#host.table().closed?.whyPartlyClosed(group);
+    return why === undefined ? null : failureReply("contended", why);
   }
 
   ownerOf(key: Uint8Array, database: number): string {

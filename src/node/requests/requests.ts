@@ -6,6 +6,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { DatabaseKey } from "../../core/keys/databases.ts";
 import type { Millis } from "../../core/replication/machine.ts";
+import { closedKeysText } from "../../core/reasons.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
 import type { Clock, World } from "../../core/world.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
@@ -17,13 +18,14 @@ import {
 } from "../../data/engine/database-call.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { isAbsentVersion } from "../../data/engine/keys/keys.ts";
-import { MAX_REPLY_BYTES } from "../../data/engine/limits/cost.ts";
+import { amplifiesWrites, hasSmallReply, MAX_REPLY_BYTES } from "../../data/engine/limits/cost.ts";
 import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/engine/limits/meter.ts";
 import { refuseMalformed } from "../../data/engine/malformed.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
+import { pageBefore } from "../catalog/closed-listings.ts";
 import { floorRefusal } from "../catalog/floor.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import type { NodeContext } from "../context.ts";
@@ -58,6 +60,9 @@ type RetryPart = (call: DatabaseCall, options: CallOptions, table: RoutingTable,
 
 /** Leaves the database behind, so that the operation has the hidden class of a decoded one. */
 const operationOf = ({ spec, args }: CommandCall): Operation => ({ kind: "command", spec, args });
+
+const isModest = ({ spec: { cost }, args }: CommandCall): boolean =>
+  hasSmallReply(cost, args) && !amplifiesWrites(cost);
 
 export class Requests extends Submitter {
   readonly #clock: Clock;
@@ -210,12 +215,17 @@ export class Requests extends Submitter {
   executeOn(group: GroupId, call: CommandCall, options: CallOptions, caller: ReplyCallback): void {
     this.counters.commands++;
     if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(call, options, caller));
-    const done = options.unmetered === true ? caller : this.meter.start(call.spec.access, caller);
+    const metered = options.unmetered === true ? caller : this.meter.start(call.spec.access, caller);
+    const unready = this.#refuse() ?? this.#refuseUnlessCurrent([{ group }]) ?? this.check(call);
+    const closed = unready === null ? this.#state.table.closed?.reachedBy(group, call) : undefined;
+    const cutAt = closed?.cutAt;
+    const done: ReplyCallback =
+      cutAt === undefined ? metered : (page, seen) => metered(pageBefore(cutAt, page), seen);
     const refusal =
-      this.#refuse() ??
-      this.#refuseUnlessCurrent([{ group }]) ??
-      this.check(call) ??
-      this.#refuseClosed(group, call) ??
+      unready ??
+      (closed !== undefined && cutAt === undefined
+        ? failureReply("contended", closedKeysText(closed.keyspace))
+        : null) ??
       refuseEnvelope(call.spec.access, options) ??
       refuseContradiction(this.#state.table, [{ group, call }], options);
     if (refusal !== null) {
@@ -225,11 +235,6 @@ export class Requests extends Submitter {
     const placed = callIn(this.#state.table.databaseOfGroup(group), call);
     if (this.ranges.concerns(placed, options)) this.ranges.execute(placed, options, done);
     else this.#executeAt(group, call, options, done);
-  }
-
-  #refuseClosed(group: GroupId, { spec }: CommandCall): Failure | null {
-    const why = this.#state.table.closed?.whyClosedAsWhole(group, spec.name) ?? null;
-    return why === null ? null : failureReply("contended", why);
   }
 
   #executeAt(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
@@ -282,7 +287,7 @@ export class Requests extends Submitter {
   ): void {
     this.counters.commands += calls.length;
     if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(calls, options, caller));
-    const done = this.meter.start("write", caller);
+    const done = options.unmetered === true ? caller : this.meter.start("write", caller);
     if (
       this.#mayMove(options) &&
       this.#refuse() === null &&
@@ -315,7 +320,7 @@ export class Requests extends Submitter {
       this.answer(groups, done);
       return;
     }
-    const { envelope, mode, ack, asCommand } = options;
+    const { envelope, mode, ack, asCommand, isRun } = options;
     const deadline = clock.now() + (options.timeout ?? this.defaultTimeout());
     const left = (): CallOptions => ({ ...options, timeout: deadline - clock.now() });
     const groupOf = ({ key, database }: DatabaseKey): GroupId => table.groupOf(key, database);
@@ -348,7 +353,10 @@ export class Requests extends Submitter {
     const { router } = this.#state.running!;
     const groupOfCall: GroupOfCall = (at) => groupOf(databaseKeysOf(calls[at]!)[0]!);
     const isApart = (call: DatabaseCall): boolean => spansShards(call, groupOf) || runsApart(table, call);
-    if (groups.length === 1 && !calls.some((call) => runsApart(table, call)))
+    // Only a part that is prepared can be dropped when it turns out too costly.
+    const isPrepared = (call: DatabaseCall): boolean =>
+      runsApart(table, call) || (isRun === true && !isModest(call));
+    if (groups.length === 1 && !calls.some(isPrepared))
       this.submit(groups[0]!, transaction, true, options, answered);
     else if (!isAdmitted && router.firstDraws.concerns(transaction))
       this.afterDraws(router, transaction, groupOfCall, options, done, (later) =>
@@ -363,7 +371,7 @@ export class Requests extends Submitter {
       if (refused !== null) this.answer(refused, done);
       else
         this.#commit(
-          { transaction, groupOf, isApart, groups, decider, deadline, ack, asCommand, shards },
+          { transaction, groupOf, isApart, groups, decider, deadline, ack, asCommand, isRun, shards },
           answered,
         );
     }

@@ -280,6 +280,7 @@ export class Scripts {
       shards: layout === undefined ? shards : layout.bySlot === true ? layout.homes! : 0,
       maxKeyBytes: limits.maxKeyBytes,
       ...flags,
+      hasClosedKeys: table.closed?.whyPartlyClosed(group) !== undefined,
       ...(isKeyGroup && { isKeyGroup, shard: keyGroup, shards: KEY_GROUPS }),
     });
     this.#scopes.set(table, known.set(id, scope));

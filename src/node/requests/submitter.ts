@@ -9,7 +9,7 @@ import type { Seen } from "../../core/replication/seen.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/engine/log/batch.ts";
+import { callsOf, inEnvelope, isLasting, opensSession, type Operation } from "../../data/engine/log/batch.ts";
 import { heldSentence } from "../../data/engine/transactions/holds.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
@@ -21,7 +21,7 @@ import type { NodeOptions } from "../options.ts";
 import { stepOf } from "../replicas/log/admission.ts";
 import type { Quarantine } from "../replicas/quarantine/quarantine.ts";
 import type { Replica } from "../replicas/replica.ts";
-import { Request, type RequestListener, type RequestSpec } from "../replicas/request.ts";
+import { Request, type RequestListener, type RequestSpec, type RetryPolicy } from "../replicas/request.ts";
 import { lastingAck } from "../calls/commands.ts";
 import { RequestMeter } from "../calls/meter.ts";
 import type { Tracer } from "../calls/tracer.ts";
@@ -75,6 +75,9 @@ const writerOf = ({ connection, positions, envelope }: CallOptions): Writer =>
 /** Infinity unless the caller has set one. */
 const fixedTimeoutOf = ({ timeout = Infinity, isExtensible }: CallOptions): Millis =>
   isExtensible === true ? Infinity : timeout;
+
+const namesSeveralKeys = (operation: Operation): boolean =>
+  operation.kind === "command" && operation.args.length > 1 && operation.spec.keys(operation.args).length > 1;
 
 /** As many as a failover takes, so that a request outlasts one at any distance. */
 const TIMEOUT_ROUND_TRIPS = 6;
@@ -185,14 +188,17 @@ export class Submitter {
           : (options.ack ?? null),
         deadline,
       },
-      router.retry,
+      !write && counts && namesSeveralKeys(operation) ? this.#retryInLog(router, options) : router.retry,
       this.#onSettled,
     );
     request.caller = { done, counts, positions, group, wanted };
     request.leaderOnly = leaderOnly;
     request.isDirect = options.isDirect === true;
     request.isExtensible = counts && (options.isExtensible ?? options.timeout === undefined);
-    request.keepsOrder = wanted > 0 || (consistency === "sequential" && options.positions !== undefined);
+    request.keepsOrder =
+      wanted > 0 ||
+      options.keepsOrder === true ||
+      (consistency === "sequential" && options.positions !== undefined);
     // Steps and clients' sessions have retries of their own, and must not wait in line with other writes.
     if (write && counts && envelope === undefined && !opensSession(operation))
       request.isNumbered = this.#state.table.takesNumberedWrites(group);
@@ -204,6 +210,24 @@ export class Submitter {
       this.#submitLater(router, request);
     else if (isInDoubt) this.#submitOnceAdmitted(router, lifetimes, request);
     else router.submit(request);
+  }
+
+  /** Transactions may take turns in holding some of a read's keys. At the log it stands in line with them. */
+  #retryInLog(router: Router, { traceparent }: CallOptions): RetryPolicy {
+    return (read, error, leader) => {
+      if (error !== "contended" || leader === null) return router.retry(read, error, leader);
+      const now = this.#clock.now();
+      const limit = read.isExtensible
+        ? { traceparent }
+        : { traceparent, timeout: Math.max(1, read.deadline - now) };
+      const transaction = { kind: "transaction", calls: callsOf(read.operation), watched: [] } as const;
+      read.heldKey = null;
+      read.advance(now);
+      this.submit(read.group, transaction, true, limit, (reply, seen) =>
+        read.succeed(reply instanceof Failure ? reply : (reply as readonly Reply[])[0]!, seen ?? 0),
+      );
+      return true;
+    };
   }
 
   /** One listener for all requests, so that `submit` allocates no closure. */
@@ -282,7 +306,9 @@ export class Submitter {
     submit: (left: CallOptions) => void,
   ): void {
     const resume = this.#hold(options, "A large collection was being counted for a random draw.");
-    router.firstDraws.admit(write, groupOf, options.positions, () => resume(done, submit));
+    router.firstDraws.admit(write, groupOf, options.connection ?? options.positions, () =>
+      resume(done, submit),
+    );
   }
 
   /** Counts a write as in flight while it waits. The result submits it with the time that is left, or fails it. */

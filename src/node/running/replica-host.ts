@@ -98,6 +98,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
     activeGroups: new ActiveGroupCounter(clock, options.raft.sleepAfter ?? DEFAULT_RAFT_OPTIONS.sleepAfter),
     elections: parts.elections,
     largeWork: new LargeWork(),
+    largeReads: new LargeWork(),
     lateness: () => parts.loads.lateness(clock.now()),
     roundTrip: (nodes) => parts.roundTrips.to(nodes),
     farthestRoundTrip: () => parts.roundTrips.farthest,

@@ -50,7 +50,7 @@ import {
 } from "./options.ts";
 import { ServerHost } from "./host/host.ts";
 import { currentScope } from "../state/calls/scope.ts";
-import { currentRun, isInAbortedRun } from "./owner/run.ts";
+import { callerAborted, currentRun, isInAbortedRun } from "./owner/run.ts";
 import { ObjectServer } from "./server.ts";
 import { iterable, readStream } from "./streams/reader.ts";
 import { streamOf } from "./streams/wire.ts";
@@ -251,7 +251,7 @@ export class ServedKeyspace<
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       // It would count as a call of the client, and be done again when the method runs at the next owner.
-      if (isInAbortedRun()) throw new KvorumError("aborted", "The method that makes this call was aborted.");
+      if (isInAbortedRun()) throw callerAborted();
       const args =
         kind === undefined
           ? bytesOfText(this.#definition?.encodeCall(method, given) ?? encodeArguments(given))

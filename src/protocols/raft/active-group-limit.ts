@@ -69,7 +69,7 @@ export function quiesceEarly(r: RaftReplica, lead: Leadership): boolean {
 
 function offerInNewRound(r: RaftReplica, lead: Leadership): void {
   lead.lastAppend = null;
-  openRound(r, lead);
+  lead.broadcastIn = openRound(r, lead);
   requestPromises(r, lead);
   // A returning peer lacks entries, so only its heartbeat response shows that it is back.
   for (const [peer, progress] of lead.progress) if (progress.absent) sendHeartbeat(r, lead, peer, progress);
@@ -93,7 +93,7 @@ export function skipsBeat(lead: Leadership): boolean {
 }
 
 export function quiesceAfterLoneWrite(r: RaftReplica, lead: Leadership): void {
-  if (!lead.isLoneWrite || lead.confirming !== null || !isQuiet(r, lead)) return;
+  if (!lead.isLoneWrite || lead.confirming.length > 0 || !isQuiet(r, lead)) return;
   if (lead.commitTimerSet) r.cancelTimer("commit");
   lead.commitTimerSet = false;
   offerInNewRound(r, lead);

@@ -16,7 +16,7 @@ import { voteOutcome } from "./quorum.ts";
 import type { RaftReplica } from "./replica.ts";
 
 /** How often per `deferralDelay` the leader checks that the prompt peers still answer quickly. */
-const LOOKS = 2;
+export const LOOKS = 2;
 /** Timers may fire slightly early, and waiting for the next check would be too late. */
 const NEARLY = 0.9;
 /** A peer is not deferred for this long after it requested a read index. */
@@ -33,7 +33,7 @@ export function holdsBack(r: RaftReplica, lead: Leadership, progress: PeerProgre
   return true;
 }
 
-function lookSoon(r: RaftReplica, lead: Leadership): void {
+export function lookSoon(r: RaftReplica, lead: Leadership): void {
   if (lead.deferTimerSet) return;
   lead.deferTimerSet = true;
   const delay = r.options.deferralDelay / LOOKS;

@@ -19,7 +19,7 @@ import { requestPromises } from "./promises.ts";
 import { offerQuiesce, onAsleep, maybeQuiesceLeader } from "./quiescence.ts";
 import { quorumValue } from "./quorum.ts";
 import { scheduleReaders } from "./readers.ts";
-import { finishConfirmation, startConfirmation } from "./reads.ts";
+import { finishConfirmation, startConfirmation, widenLateRound } from "./reads.ts";
 import type { RaftReplica } from "./replica.ts";
 import {
   acknowledge,
@@ -177,7 +177,7 @@ function awaitsQuiesceAcks(r: RaftReplica, lead: Leadership, late: Millis): bool
   if (lead.sleepers === null || lead.round !== lead.offeredIn) return false;
   const { heartbeatInterval, electionTimeoutMin } = r.options;
   const timeout =
-    lead.confirming === null ? electionTimeoutMin / 2 + STEPS_OF_ANSWER * late : heartbeatInterval;
+    lead.confirming.length === 0 ? electionTimeoutMin / 2 + STEPS_OF_ANSWER * late : heartbeatInterval;
   return r.now - lead.busyAt < timeout + r.roundTrip;
 }
 
@@ -210,6 +210,7 @@ export function onDeferralTimer(r: RaftReplica): void {
   if (r.lead === null) return;
   r.lead.deferTimerSet = false;
   flushDeferred(r, r.lead);
+  widenLateRound(r, r.lead);
   spreadCommit(r, r.lead);
 }
 

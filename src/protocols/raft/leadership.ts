@@ -10,6 +10,13 @@ export interface ReadBatch {
   remote: Map<NodeId, ReadId>;
 }
 
+/** A batch that waits for a quorum to answer `round`, and may then be served from `index` on. */
+export interface Confirmation extends ReadBatch {
+  readonly round: number;
+  readonly index: LogIndex;
+  readonly since: Millis;
+}
+
 /** A hand-over of leadership in progress (3.10). */
 export interface Transfer {
   readonly to: NodeId;
@@ -83,9 +90,11 @@ export class Leadership {
   /** An election started by `timeout-now` ignores leases and may be late: no more leases in this term. */
   timeoutNowSent = false;
 
-  /** The reads waiting for the next round, and those of the round in progress. */
+  /** The reads waiting for the next round, and those of the rounds in progress, oldest first. */
   waiting: ReadBatch = { local: [], remote: new Map() };
-  confirming: (ReadBatch & { readonly round: number; readonly index: LogIndex }) | null = null;
+  readonly confirming: Confirmation[] = [];
+  /** The last round that went to all peers. */
+  broadcastIn = 0;
 
   constructor(termStart: LogIndex, now: Millis, commitsFrom: Millis) {
     this.termStart = termStart;

@@ -20,7 +20,7 @@ export interface RaftOptions {
    * linearizable.
    */
   readonly commitDelay: Millis;
-  /** Followers not needed for a majority get batched appends up to this much later. 0 disables deferral. */
+  /** Followers not needed for a majority get appends and the rounds of reads up to this much later. 0: at once. */
   readonly deferralDelay: Millis;
   /** An idle group quiesces after this time. Infinity disables quiescence. */
   readonly sleepAfter: Millis;

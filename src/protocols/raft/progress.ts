@@ -28,6 +28,8 @@ export class PeerProgress {
   absent = false;
   /** The highest round that the peer has answered. */
   ackedRound = 0;
+  /** The peer was among the first to answer the last confirmed round, so reads ask it (reads.ts). */
+  confirmsReads = false;
   /** Until when, on the leader's clock, the peer's promises extend the lease (promises.ts). */
   promisedUntil: Millis = Number.NEGATIVE_INFINITY;
   /** The highest commit index sent. */

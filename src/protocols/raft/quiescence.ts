@@ -116,7 +116,7 @@ export function isQuiet(r: RaftReplica, lead: Leadership): boolean {
 
 /** Whether the group is quiet, all members know the commit index, and no read is pending. */
 export function isIdle(r: RaftReplica, lead: Leadership): boolean {
-  if (lead.confirming !== null || lead.commitTimerSet || !isQuiet(r, lead)) return false;
+  if (lead.confirming.length > 0 || lead.commitTimerSet || !isQuiet(r, lead)) return false;
   if (lead.waiting.local.length > 0 || lead.waiting.remote.size > 0) return false;
   for (const { sentCommit, absent, isReader } of lead.progress.values()) {
     if (!absent && !isReader && sentCommit < r.commitIndex) return false;

@@ -196,6 +196,59 @@ describe("of two followers, one makes a majority with the leader", () => {
   });
 });
 
+describe("the round of a read", () => {
+  const read = (bench: Bench, id: number) => bench.step({ type: "read", id: requestId(id), lease: false });
+  const served = (effects: readonly RaftEffect[]) =>
+    effects.flatMap((effect) => (effect.type === "read-ready" ? effect.ids : []));
+  const answer = (bench: Bench, peer: typeof one, effects: readonly RaftEffect[]) => {
+    const { round } = sent(effects, peer).find((message) => message.type === "heartbeat")!;
+    return bench.from(peer, { type: "heartbeat-response", term: 1, round, matched: 1, durable: 1 });
+  };
+
+  test("goes to one follower, writes nothing, and serves only the reads that came before it", () => {
+    const bench = new Bench({ deferralDelay: 10 }).lead();
+    const first = read(bench, 1);
+    expect(first.map(({ type }) => type)).toEqual(["send", "set-timer"]);
+    expect([...read(bench, 2), ...read(bench, 3)]).toEqual([]);
+    const second = answer(bench, two, first);
+    expect(served(second)).toEqual([1]);
+    expect(served(answer(bench, two, first))).toEqual([]);
+    expect(served(answer(bench, two, second))).toEqual([2, 3]);
+  });
+
+  test("goes to all when that follower is late, and then to the one that answered", () => {
+    const bench = new Bench({ deferralDelay: 10 }).lead();
+    read(bench, 1);
+    bench.now += 5;
+    expect(served(answer(bench, three, bench.step({ type: "timer", timer: "deferral" })))).toEqual([1]);
+    const next = read(bench, 2);
+    expect([two, three].map((peer) => sent(next, peer).length)).toEqual([0, 1]);
+  });
+
+  test("does not wait for the one before it between far nodes", () => {
+    const bench = new Bench({ deferralDelay: 10 }).lead();
+    bench.raft.roundTrip = 80;
+    const rounds = [1, 2, 3].map((id) => read(bench, id));
+    expect(served(answer(bench, three, rounds[1]!))).toEqual([1, 2]);
+    expect(served(answer(bench, two, rounds[2]!))).toEqual([3]);
+  });
+
+  test("is not needed by a single replica", () => {
+    const bench = new Bench({ deferralDelay: 10 }, configuration([one]));
+    bench.sync();
+    bench.sync();
+    expect(read(bench, 1)).toEqual([{ type: "read-ready", ids: [1], index: 1 }]);
+  });
+
+  test("is asked for by a follower that has not chosen leases, whatever its leader has chosen", () => {
+    const bench = new Bench({ lease: false });
+    bench.from(two, { type: "heartbeat", term: 1, round: 1, commit: 0 });
+    expect(sent(bench.step({ type: "read", id: requestId(1), lease: true }))).toMatchObject([
+      { lease: false },
+    ]);
+  });
+});
+
 describe("a replica that has not been told its group", () => {
   const passive = (): Bench => new Bench({}, configuration([]));
 

@@ -1,25 +1,28 @@
 /**
  * Linearizable reads (thesis, 6.4). The leader answers from which index a read may be served, after it has
  * made sure that it led at some time after the read was asked:
- * - by its lease, at once: a quorum answered a message sent so recently that no other leader can have been
- *   elected since;
- * - by read index: a quorum answers a round of heartbeats that was opened after the read was asked. One round
- *   at a time; reads that come meanwhile share the next one.
+ * - by read index: a quorum answers a round of heartbeats that was opened after the read was asked. Reads
+ *   that come while a round is under way share the next one;
+ * - by its lease, if that was chosen: a quorum answered a message sent so recently that no other leader can
+ *   have been elected since.
  * A follower asks its leader for the index and serves the read itself. Where the two of them are a quorum,
  * the question is the proof.
  */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import { confirmByOffer, renewLease } from "./active-group-limit.ts";
-import { noteReads } from "./deferral.ts";
+import { LOOKS, lookSoon, noteReads } from "./deferral.ts";
 import type { Leadership } from "./leadership.ts";
 import type { MessageOf, ReadId } from "./messages.ts";
 import { extendedLeaseEnd } from "./promises.ts";
 import { quiesceAgain } from "./quiescence.ts";
 import { quorumValue } from "./quorum.ts";
 import type { RaftReplica } from "./replica.ts";
-import { broadcastHeartbeat, sendAppends } from "./replication.ts";
+import { broadcastHeartbeat, openRound, sendAppends, sendHeartbeat } from "./replication.ts";
 import { failForwardedReads, waitForAnswer } from "./roles.ts";
+
+/** Between far nodes, a read that waited for the round before its own would take up to two round trips. */
+const MAX_FAR_CONFIRMATIONS = 64;
 
 export function requestRead(r: RaftReplica, id: RequestId, lease: boolean | "needed"): void {
   const { lead, forwarded } = r;
@@ -31,10 +34,7 @@ export function requestRead(r: RaftReplica, id: RequestId, lease: boolean | "nee
         lead.extendedLeaseUntil = Math.max(lead.extendedLeaseUntil, validUntil);
       r.out.emit({ type: "read-ready", ids: [id], index: r.commitIndex, validUntil });
       renewLease(r, lead, validUntil);
-    } else if (
-      lead.waiting.local.length + (lead.confirming?.local.length ?? 0) >=
-      r.options.maxPendingReads
-    ) {
+    } else if (pendingReads(lead) >= r.options.maxPendingReads) {
       r.reply(id, { ok: false, error: "overloaded" });
     } else {
       lead.waiting.local.push(id);
@@ -45,10 +45,13 @@ export function requestRead(r: RaftReplica, id: RequestId, lease: boolean | "nee
   } else if (forwarded.waiting.length + (forwarded.asked?.ids.length ?? 0) >= r.options.maxPendingReads) {
     r.reply(id, { ok: false, error: "overloaded" });
   } else {
-    forwarded.waiting.push({ id, lease: lease !== false });
+    forwarded.waiting.push({ id, lease: lease !== false && r.options.lease });
     askLeader(r);
   }
 }
+
+const pendingReads = ({ waiting, confirming }: Leadership): number =>
+  confirming.reduce((sum, { local }) => sum + local.length, waiting.local.length);
 
 /**
  * When the lease ends, or null without one. It is short by `maxClockDrift`, so that it ends first on every
@@ -71,28 +74,55 @@ export function dropLease({ lead }: RaftReplica, resumedAt: Millis): void {
 }
 
 /**
- * Opens a round for the reads that wait, unless one is under way or the leader does not know yet what is
+ * Opens a round for the reads that wait, unless enough are under way or the leader does not know yet what is
  * committed.
  */
 export function startConfirmation(r: RaftReplica, lead: Leadership): void {
-  if (lead.confirming !== null || !r.ready) return;
+  if (lead.confirming.length >= (r.roundTrip > 0 ? MAX_FAR_CONFIRMATIONS : 1) || !r.ready) return;
   const { local, remote } = lead.waiting;
   if (local.length === 0 && remote.size === 0) return;
   lead.waiting = { local: [], remote: new Map() };
-  lead.confirming = { round: lead.round + 1, index: r.commitIndex, local, remote };
-  if (!confirmByOffer(r, lead)) broadcastHeartbeat(r, lead);
+  lead.confirming.push({ round: lead.round + 1, index: r.commitIndex, since: r.now, local, remote });
+  if (!confirmByOffer(r, lead) && !askQuickest(r, lead)) broadcastHeartbeat(r, lead);
   finishConfirmation(r, lead);
 }
 
+/**
+ * Opens a round with only the peers that a quorum needs. Each ordinary round of heartbeats chooses them anew.
+ * Returns false if all have to be asked: between far nodes, a silent peer would take too long to notice.
+ */
+function askQuickest(r: RaftReplica, lead: Leadership): boolean {
+  if (r.options.deferralDelay === 0 || r.roundTrip > 0) return false;
+  if (!formsQuorum(r, (id) => lead.progress.get(id)?.confirmsReads === true)) return false;
+  const round = openRound(r, lead);
+  for (const [peer, progress] of lead.progress)
+    if (progress.confirmsReads) sendHeartbeat(r, lead, peer, progress);
+  if (lead.confirmedRound < round) lookSoon(r, lead);
+  return true;
+}
+
+/** Asks all peers once the quickest have kept reads waiting. */
+export function widenLateRound(r: RaftReplica, lead: Leadership): void {
+  const batch = lead.confirming[0];
+  if (batch === undefined || lead.broadcastIn >= batch.round) return;
+  if (r.now - batch.since < r.options.deferralDelay / LOOKS) lookSoon(r, lead);
+  else broadcastHeartbeat(r, lead);
+}
+
+/** Whether the leader and these peers are a quorum. */
+const formsQuorum = (r: RaftReplica, isWith: (peer: NodeId) => boolean): boolean =>
+  quorumValue(r.configuration, (id) => Number(id === r.id || isWith(id))) > 0;
+
 /** Answers the reads whose round a quorum has answered. */
 export function finishConfirmation(r: RaftReplica, lead: Leadership): void {
-  const batch = lead.confirming;
-  if (batch === null || lead.confirmedRound < batch.round) return;
-  lead.confirming = null;
+  const batch = lead.confirming[0];
+  if (batch === undefined || lead.confirmedRound < batch.round) return;
+  lead.confirming.shift();
   if (batch.local.length > 0) r.out.emit({ type: "read-ready", ids: batch.local, index: batch.index });
   for (const [peer, read] of batch.remote) {
     answer(r, peer, read, batch.index);
   }
+  finishConfirmation(r, lead);
   startConfirmation(r, lead);
 }
 
@@ -178,7 +208,7 @@ function answer(r: RaftReplica, to: NodeId, { incarnation, read }: ReadId, index
  * leader had been elected by then.
  */
 const provesLeadership = (r: RaftReplica, asker: NodeId): boolean =>
-  r.ready && quorumValue(r.configuration, (id) => Number(id === r.id || id === asker)) > 0;
+  r.ready && formsQuorum(r, (id) => id === asker);
 
 export function onReadIndex(r: RaftReplica, from: NodeId, message: MessageOf<"read-index">): void {
   const { lead } = r;
@@ -195,8 +225,10 @@ export function onReadIndex(r: RaftReplica, from: NodeId, message: MessageOf<"re
     return;
   }
   // A repeated question whose round is under way will be answered by that round.
-  const asked = lead.confirming?.remote.get(from);
-  if (asked?.incarnation === message.incarnation && asked.read === message.read) return;
+  for (const { remote } of lead.confirming) {
+    const asked = remote.get(from);
+    if (asked?.incarnation === message.incarnation && asked.read === message.read) return;
+  }
   lead.waiting.remote.set(from, { incarnation: message.incarnation, read: message.read });
   startConfirmation(r, lead);
 }

@@ -45,6 +45,8 @@ export function noteConfirmedRounds(r: RaftReplica, lead: Leadership): boolean {
   );
   if (confirmed <= lead.confirmedRound) return false;
   lead.confirmedRound = confirmed;
+  for (const progress of lead.progress.values())
+    progress.confirmsReads = progress.ackedRound >= confirmed && !progress.isReader;
   const at = confirmed - lead.firstRound;
   if (at >= 0) {
     lead.confirmedAt = lead.roundTimes[at]!;
@@ -67,7 +69,7 @@ export function sendHeartbeat(r: RaftReplica, lead: Leadership, to: NodeId, prog
 export function broadcastHeartbeat(r: RaftReplica, lead: Leadership): void {
   // Drop the cached append: its entries may have been compacted.
   lead.lastAppend = null;
-  openRound(r, lead);
+  lead.broadcastIn = openRound(r, lead);
   requestPromises(r, lead);
   for (const [peer, progress] of lead.progress) sendHeartbeat(r, lead, peer, progress);
 }

@@ -39,7 +39,7 @@ function failLeaderReads(r: RaftReplica, lead: Leadership): void {
   const fail = (batch: ReadBatch): void => {
     for (const id of batch.local) r.reply(id, { ok: false, error: "no-leader" });
   };
-  if (lead.confirming !== null) fail(lead.confirming);
+  lead.confirming.forEach(fail);
   fail(lead.waiting);
 }
 

@@ -84,7 +84,7 @@ export function checkReplica(r: RaftReplica): void {
     invariant(asks && !r.asleep, "S4: it is half awake, and would not miss its leader");
   }
   if (lead === null) return;
-  invariant(!r.asleep || lead.confirming === null, "S5: it sleeps while reads wait for a round");
+  invariant(!r.asleep || lead.confirming.length === 0, "S5: it sleeps while reads wait for a round");
   invariant(r.vote === r.id, "R5: a leader has voted for itself");
   invariant(log.termAt(lead.termStart) === r.term || r.ready, "R6: a leader's first entry is of its term");
   for (const [peer, progress] of lead.progress) {

@@ -282,11 +282,6 @@ export interface NodeSettings {
      * data. Default: true.
      */
     readonly compressionTables?: boolean;
-    /**
-     * On full disks, accept scripts and moves that free space or take jobs. Jobs that write anything then
-     * fail. Default: false.
-     */
-    readonly drainWhenFull?: boolean;
   };
   readonly raft?: {
     /** Shortest time without a heartbeat after which a follower starts an election. Default: 300. */
@@ -296,8 +291,8 @@ export interface NodeSettings {
     /** Interval between heartbeats of an idle leader. Default: 75. */
     readonly heartbeatInterval?: Duration;
     /**
-     * Serve linearizable reads under a lease instead of asking a majority each time, also in primary, chain
-     * and active keyspaces. Assumes that no clock runs slow or stops unnoticed. Default: true.
+     * Serve linearizable reads under a lease, which saves a round trip to a majority, also in primary, chain
+     * and active keyspaces. Reads can then be stale if a clock runs slow or stops unnoticed. Default: false.
      */
     readonly lease?: boolean;
   };

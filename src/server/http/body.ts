@@ -4,12 +4,20 @@
  * (`HttpProblem`) as the body: fastify closes the connection after an error.
  */
 import { isAscii } from "node:buffer";
-import type { IncomingHttpHeaders } from "node:http";
+import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import type { Readable, Transform } from "node:stream";
 import { createBrotliDecompress, createGunzip, createInflate } from "node:zlib";
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyRequest } from "fastify";
 import { decodeText, TextError } from "../../core/text/text.ts";
+import { admitsJson, MAX_JSON_VALUES } from "./json.ts";
 import { HttpProblem, httpProblem, problem } from "./problems.ts";
+
+declare module "fastify" {
+  interface FastifyRequest {
+    /** For parsers, to which fastify gives only the request. */
+    response: ServerResponse;
+  }
+}
 
 const UNPACK: Readonly<Record<string, () => Transform>> = {
   gzip: createGunzip,
@@ -27,6 +35,11 @@ export interface BodyLimit {
 
 /** To be called before the routes are made. */
 export function refuseBodies(app: FastifyInstance): void {
+  app.decorateRequest("response");
+  app.addHook("preParsing", (request, reply, payload, done) => {
+    request.response = reply.raw;
+    done(null, payload);
+  });
   app.addHook("preValidation", async ({ body }) => {
     if (body instanceof HttpProblem) throw body;
   });
@@ -111,7 +124,10 @@ export function typeOf({ "content-type": type = "" }: IncomingHttpHeaders): stri
  * Parses a JSON body; undefined if there is none. Content types that an HTML form can send are never treated
  * as JSON.
  */
-export function parseJson(body: Buffer, headers: IncomingHttpHeaders): unknown {
+export async function parseJson(
+  body: Buffer,
+  { headers, response }: Pick<FastifyRequest, "headers" | "response">,
+): Promise<unknown> {
   if (body.length === 0) return undefined;
   const type = typeOf(headers);
   if (type !== "" && type !== JSON_TYPE && !/^application\/.+\+json$/.test(type))
@@ -123,6 +139,8 @@ export function parseJson(body: Buffer, headers: IncomingHttpHeaders): unknown {
       `The body is in ${charset}, not UTF-8.`,
       "Send it as UTF-8, with charset=utf-8 or none.",
     );
+  if (!(await admitsJson(body, response)))
+    return problem("too-large", `The body has more than ${MAX_JSON_VALUES} values.`, "Send less at once.");
   try {
     return JSON.parse(decodeText(body));
   } catch (error) {

@@ -145,6 +145,7 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
     executeOn: (_group, { spec }, _options, done) =>
       [".queues", ".ledgers", ".directories"].includes(spec.name) ? done([null, []], null) : answer(done),
     transaction: (_calls, _watched, _options, done) => answer(done),
+    isHandingOver: false,
     groupOfKey: () => groupId(1),
     leaderOf: () => null,
     redirect: () => null,

@@ -175,13 +175,13 @@ export function bareApp(
           tls,
         );
   app.removeAllContentTypeParsers();
-  app.addContentTypeParser("*", async ({ headers, is404 }: FastifyRequest, payload: IncomingMessage) => {
-    if (is404) {
+  app.addContentTypeParser("*", async (request: FastifyRequest, payload: IncomingMessage) => {
+    if (request.is404) {
       payload.resume();
       return undefined;
     }
-    const body = await readBody(payload, headers, ADMIN_BODY);
-    return body instanceof Buffer ? parseJson(body, headers) : body;
+    const body = await readBody(payload, request.headers, ADMIN_BODY);
+    return body instanceof Buffer ? parseJson(body, request) : body;
   });
   app.server.on("checkExpectation", answerExpectation);
   answerProblems(app, log, isCutOff);

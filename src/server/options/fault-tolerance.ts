@@ -30,8 +30,8 @@ export const raft = z.strictObject({
   ),
   lease: toggle(
     DEFAULT_TIMINGS.lease,
-    "Serve linearizable reads under a lease instead of asking a majority each time, also in primary, " +
-      "chain and active keyspaces. Assumes that no clock runs slow or stops unnoticed.",
+    "Serve linearizable reads under a lease, which saves a round trip to a majority, also in primary, " +
+      "chain and active keyspaces. Reads can then be stale if a clock runs slow or stops unnoticed.",
   ),
 });
 

@@ -1,7 +1,7 @@
 /** The kinds of value that options have. Each accepts text (flags, environment) and typed values (YAML). */
 import { isIP } from "node:net";
 import { z } from "zod";
-import { parseBytes, parseDuration, parseNumber } from "../../core/text/quantities.ts";
+import { exactDuration, parseBytes, parseDuration, parseNumber } from "../../core/text/quantities.ts";
 import type { Address } from "../../core/world.ts";
 import { parseAddress, parseBoolean, parsePath } from "./notation.ts";
 
@@ -35,7 +35,7 @@ const read =
   (value: unknown): unknown =>
     typeof value === "string" ? (parse(value) ?? value) : value;
 
-const millis = read((text) => parseDuration(text));
+const millis = read(parseDuration);
 const size = read(parseBytes);
 export const number = read(parseNumber);
 const boolean = read(parseBoolean);
@@ -95,9 +95,9 @@ export const duration = (fallback: number, min: number, max: number, description
     .default(fallback)
     .register(info, {
       description,
-      expects: `a duration from ${min} to ${max} ms, such as 750, 750ms or 5s`,
+      expects: `a duration from ${exactDuration(min)} to ${exactDuration(max)}`,
       unit: "ms",
-      placeholder: "ms",
+      placeholder: "duration",
     });
 
 export const count = (fallback: number, min: number, max: number, unit: string, description: string) =>

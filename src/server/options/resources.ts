@@ -170,8 +170,4 @@ export const storage = z.strictObject({
     DEFAULT_NODE_LIMITS.compressionTables,
     "Learn frequent fragments of strings, and compress new strings with them. The fragments outlive deleted data.",
   ),
-  drainWhenFull: toggle(
-    DEFAULT_NODE_LIMITS.drainWhenFull,
-    "On full disks, accept scripts and moves that free space or take jobs. Jobs that write anything then fail.",
-  ),
 });

@@ -1,4 +1,5 @@
 /** Limits of the RESP endpoint. */
+import { MAX_READ_ELEMENTS } from "./heap.ts";
 
 /** Limits, in bytes and milliseconds. CONFIG SET may change those that are not `readonly`. */
 export interface RespOptions {
@@ -55,7 +56,7 @@ export const DEFAULT_OPTIONS: RespOptions = {
   keepAlive: 60_000,
   closeTimeout: 5_000,
   maxCursors: 10_000,
-  maxListedKeys: 1_000_000,
+  maxListedKeys: Math.min(1_000_000, MAX_READ_ELEMENTS),
   sentinelName: "mymaster",
   sentinelAvoidsSlowNodes: false,
 };

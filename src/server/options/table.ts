@@ -3,7 +3,7 @@
  * file, `--explain-config` and docs/reference/configuration.md are derived.
  */
 import { z } from "zod";
-import { ambiguity } from "../../core/text/quantities.ts";
+import { ambiguity, durationAmbiguity } from "../../core/text/quantities.ts";
 import { info, type OptionInfo } from "./kinds.ts";
 import { type ServerOptions, schema } from "./schema.ts";
 
@@ -40,7 +40,8 @@ function leavesOf(shape: Readonly<Record<string, z.ZodType>>, path: readonly str
         return { ok: false, problem: `${show(value)} has letters that are not UTF-8` };
       if (result.success) return { ok: true, value: result.data };
       const custom = result.error.issues.find((issue) => issue.code === "custom");
-      const twofold = typeof value === "string" ? ambiguity(value) : null;
+      const twofold =
+        typeof value === "string" ? (about.unit === "ms" ? durationAmbiguity : ambiguity)(value) : null;
       const problem = custom?.message ?? twofold ?? `${show(value)} is not valid`;
       return { ok: false, problem: `${problem}; expected ${about.expects}` };
     };

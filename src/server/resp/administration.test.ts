@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { NodeInfo } from "../../api/status.ts";
 import { nodeId } from "../../core/ids.ts";
+import { SINCE } from "../../core/versions.ts";
 import { HOME_KEY } from "../../data/engine/state/scope.ts";
 import { ADMIN, makeUser, quickPasswords } from "../security/security.testkit.ts";
 import { Security } from "../security/security.ts";
@@ -165,6 +166,47 @@ test("CLIENT PAUSE ALL holds reads too, and ends by itself", async () => {
   const replies = root.pipeline(["CLIENT", "PAUSE", 20], ["PING"]);
   expect(await replies).toEqual(["+OK", "+PONG"]);
   expect(running.server.shared.pause.mode).toBeNull();
+});
+
+test("CLIENT LIST fails if a node that is up does not answer, but not for a client that it has found", async () => {
+  Object.assign(node, { clusterVersion: SINCE.allClients });
+  const others = (up: boolean): NodeInfo[] =>
+    [2, 3].map((id) => ({ ...node.nodes()[0]!, id: nodeId(id), name: `n${id}`, up: up || id === 2 }));
+  vi.spyOn(node.inquiries, "ask").mockImplementation((id, _topic, _question, done) =>
+    done(id === 2 ? ["id=2\n"] : null),
+  );
+  node.others = others(false);
+  expect(await root.call("CLIENT", "LIST")).toMatch(/^id=\d+ .*\nid=2\n$/);
+  node.others = others(true);
+  expect(await root.call("CLIENT", "LIST")).toMatch(/^-TRYAGAIN The node n3 did not answer/);
+  expect(await root.call("CLIENT", "KILL", "ID", 2)).toBe(1);
+});
+
+test("commands without keys have no effect in a transaction that aborts", async () => {
+  const changes = [
+    ["CLIENT", "SETNAME", "a"],
+    ["CONFIG", "SET", "timeout", 9],
+    ["SELECT", 1],
+  ];
+  const state = [
+    ["CLIENT", "GETNAME"],
+    ["CONFIG", "GET", "timeout"],
+    ["CLIENT", "INFO"],
+  ];
+  const after = async (...first: string[][]): Promise<unknown> =>
+    (await root.pipeline(...first, ["MULTI"], ...changes, ["EXEC"], ...state)).slice(-4);
+  expect(await after(["WATCH", "k"], ["SET", "k", "v"])).toEqual([
+    "*-1",
+    null,
+    ["timeout", "0"],
+    expect.stringContaining(" db=0 "),
+  ]);
+  expect(await after(["WATCH", "k"])).toEqual([
+    ["+OK", "+OK", "+OK"],
+    "a",
+    ["timeout", "9"],
+    expect.stringContaining(" db=1 "),
+  ]);
 });
 
 test("a gossip keyspace lowers WAIT only for a connection that has written to one", async () => {

@@ -22,16 +22,11 @@ interface Pipeline {
 }
 
 export class BlockingOperation extends RunningCommand {
-  readonly access = "barrier";
   readonly options: CallOptions;
 
   constructor(connection: OperationClient, command: DataCommand, args: Args, bytes: number) {
     super(connection, command, args, bytes);
     this.options = callOptionsFor(connection, dataCall(command, args, this.database));
-  }
-
-  keys(): string[] {
-    return [];
   }
 
   protected execute(): void {
@@ -94,14 +89,14 @@ function pipelineFrom(first: BlockingOperation): Pipeline | null {
   const { connection, options, database } = first;
   const { order, tracker } = connection;
   // Tracking tells a client's own writes from others by when they start.
-  if (order.behindBarrier(0) === undefined || tracker !== null) return null;
+  if (order.waiting(0) === undefined || tracker !== null) return null;
   // The client may be gone, which shows only once a reply is sent.
   if (connection.isLeaving) return null;
   const key = first.args[0]!;
   const operations: RunningCommand[] = [];
   const args = [key];
   for (let bytes = 0; ;) {
-    const next = operations.length === 0 ? first : order.behindBarrier(operations.length - 1);
+    const next = operations.length === 0 ? first : order.waiting(operations.length - 1);
     if (!(next instanceof BlockingOperation || next instanceof DataOperation)) break;
     bytes += next.bytes;
     const words = bytes > MAX_PIPELINE_BYTES ? null : inPipeline(next.calls()[0]!);

@@ -1,6 +1,7 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { Failure } from "../../core/reply.ts";
+import { MANY_VALUES, MAX_VALUES } from "../options/heap.ts";
 import { encodeCommand, startServer, type RunningServer, type TestClient } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
 
@@ -256,6 +257,29 @@ describe("transactions", () => {
     const replies = await client.pipeline(["MULTI"], ...commands, ["EXEC"], ["GET", "a"]);
     expect(replies).toContain("-ERR the transaction is over the limit of 10000 bytes");
     expect(replies.slice(-2)).toEqual([ABORTED, null]);
+  });
+
+  test("a large command or transaction is refused while another client's fills the heap", async () => {
+    await running.close();
+    running = await startServer({ node, options: { maxCommandBytes: 2 ** 40, maxBufferedBytes: 2 ** 40 } });
+    const other = await running.connect();
+    client = await running.connect();
+    other.write(`PING\r\n*${MAX_VALUES}\r\n`);
+    await other.read();
+    const keys = Array<string>(MANY_VALUES).fill("a");
+    const half = ["EXISTS", ...keys.slice(MANY_VALUES / 2)];
+    const refused = expect.stringMatching(/^-OVERLOADED /) as unknown;
+    expect(await client.pipeline(["EXISTS", ...keys], half, ["MULTI"], half, half, ["EXEC"])).toEqual([
+      refused,
+      0,
+      "+OK",
+      "+QUEUED",
+      refused,
+      ABORTED,
+    ]);
+    await other.close();
+    await vi.waitFor(() => expect(running.server.stats.connections).toBe(1));
+    expect(await client.call("EXISTS", ...keys)).toBe(0);
   });
 
   test("reads and writes around a transaction see each other in order", async () => {

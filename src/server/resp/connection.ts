@@ -19,14 +19,17 @@ import type { Args } from "../../data/engine/contract.ts";
 import { admitsArguments } from "../../data/engine/arguments/arguments.ts";
 import type { Access as Rights } from "../security/access.ts";
 import type { Principal } from "../security/security.ts";
+import { ARGUMENT_OVERHEAD, MANY_VALUES, MAX_VALUES } from "../options/heap.ts";
 import { refusalOf } from "./authorise.ts";
 import { BlockingOperation } from "./blocking-operation.ts";
 import { crossSlotOfCommand } from "./cluster/cross-slot.ts";
 import { redirection } from "./cluster/redirect.ts";
 import { type DataCommand, fullName } from "./command-facts.ts";
 import type { CommandTable } from "./command-table.ts";
+import { refuseIdleTime } from "./idle-time.ts";
 import { Intake } from "./intake.ts";
 import { KeptLocks } from "./kept-locks.ts";
+import { awaitsEarlier } from "./lanes.ts";
 import { Multi, type MultiClient } from "./multi.ts";
 import {
   Blocked,
@@ -38,6 +41,7 @@ import {
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
 import { FramingError, RequestParser } from "./parser.ts";
+import { Runs } from "./runs.ts";
 import type { Recipient } from "./recipient.ts";
 import type { Command, LoginCommand, ReplyMode, ServerContext, SubscriptionCommand } from "./session.ts";
 import { deferredSubcommand } from "./subcommands.ts";
@@ -77,6 +81,7 @@ import { Unconfirmed } from "../security/unconfirmed.ts";
 import type { UserQuota } from "../security/quotas.ts";
 import type { Throttle } from "../security/throttle.ts";
 import { SubscriberAccess } from "./subscriber-access.ts";
+import { giveUpBehind } from "./silent-shards.ts";
 import { asTryAgain } from "./try-again.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
@@ -146,7 +151,8 @@ export class RespConnection implements MultiClient {
   readonly #writer: ReplyWriter;
   readonly #parser: RequestParser;
   readonly #intake: Intake;
-  readonly order = new CommandOrder();
+  readonly order: CommandOrder;
+  readonly runs = new Runs();
   readonly #multi: Multi = new Multi(this);
   readonly #window: Window;
   /** Whether the client writes command names in upper case. */
@@ -191,6 +197,7 @@ export class RespConnection implements MultiClient {
     });
     this.keptLocks = new KeptLocks(server.node);
     this.#window = new Window(server.options.maxPipelinedBytes, () => this.outputBytes, server.shared.load);
+    this.order = new CommandOrder(this.#window);
     socket.on("data", (chunk) => this.#onData(chunk));
     // Flush even if no reply is ready: the drained bytes make room for waiting commands.
     socket.on("drain", () => this.flush());
@@ -247,6 +254,10 @@ export class RespConnection implements MultiClient {
     return this.#replyBytes + this.#socket.writableLength;
   }
 
+  get roomForReplies(): number {
+    return this.#window.room;
+  }
+
   async logIn(principal: Principal): Promise<boolean> {
     const quota = this.server.security.quotaOf(principal);
     if ((await quota?.logIn(this.#socket)) === false) return false;
@@ -271,10 +282,6 @@ export class RespConnection implements MultiClient {
     this.replyMode = "on";
     this.cluster = this.server.endpoint.keyspace;
     this.principal = null;
-  }
-
-  awaitEarlierCommands(): void {
-    this.order.fence();
   }
 
   closeAfterReply(): void {
@@ -320,10 +327,22 @@ export class RespConnection implements MultiClient {
     else this.#intake.take(subcommand, args.slice(1), bytes);
   }
 
-  onOversized(reason: string): void {
+  /** Its own earlier commands do not count, since reading pauses for those. */
+  lacksRoom(bytes: number): Failure | null {
+    const ofOthers = this.server.stats.bufferedBytes - this.#reportedBytes;
+    const isLarge = (size: number): boolean => size >= MANY_VALUES * ARGUMENT_OVERHEAD;
+    return isLarge(bytes) && isLarge(ofOthers) && ofOthers + bytes > MAX_VALUES * ARGUMENT_OVERHEAD
+      ? failureReply(
+          "overloaded",
+          "The large commands of other clients leave no room for this one on the node's heap.",
+        )
+      : null;
+  }
+
+  onOversized(reason: string | Failure): void {
     this.server.stats.commands++;
     this.throttle?.charge(0, this.#limits.maxBulkBytes);
-    this.#intake.take(new Failure(`ERR ${reason}`), NO_ARGS, 0);
+    this.#intake.take(reason instanceof Failure ? reason : new Failure(`ERR ${reason}`), NO_ARGS, 0);
   }
 
   /** `command` is a failure if the request names no valid command. */
@@ -349,7 +368,9 @@ export class RespConnection implements MultiClient {
       this.#multi.refuse(refusal);
       return;
     }
-    const notNow = this.version === 2 && this.subscriber.count > 0 ? notForSubscribers(command) : null;
+    const notNow =
+      (this.version === 2 && this.subscriber.count > 0 ? notForSubscribers(command) : null) ??
+      (command.name === "object" ? refuseIdleTime(this.server.node, args) : null);
     if (notNow !== null) {
       this.#multi.refuse(notNow);
       return;
@@ -421,6 +442,17 @@ export class RespConnection implements MultiClient {
     if (command.kind === "data" && command.spec.resolve !== undefined)
       args = command.spec.resolve(args, Date.now());
     if (this.#multi.queue(command, args, bytes)) return;
+    if (command.kind === "data" || this.order.isIdle || !awaitsEarlier(command, args))
+      this.#begin(command, args, bytes);
+    else this.#beginAfterEarlier(command, args, bytes);
+  }
+
+  #beginAfterEarlier(command: Command, args: Args, bytes: number): void {
+    const resume = this.#intake.hold(bytes);
+    this.order.afterEarlier(() => resume(() => this.#begin(command, args, bytes)));
+  }
+
+  #begin(command: Command, args: Args, bytes: number): void {
     switch (command.kind) {
       case "data":
         if (command.name === "lock.release") this.keptLocks.forget(args, this.database);
@@ -530,14 +562,16 @@ export class RespConnection implements MultiClient {
     const took = this.#count(operation.command, operation.args, operation.startedAt, reply);
     this.tracker?.answered(operation, reply);
     this.server.shared.stranded.onAnswer(operation, reply);
+    if (reply instanceof Failure) giveUpBehind(operation, reply, took);
     operation.args = NO_ARGS;
     this.#countFailure(reply);
     this.#inputBytes -= operation.bytes;
     operation.bytes = reply === given ? bytes : replyBytes(reply);
     this.#replyBytes += operation.bytes;
-    this.order.finished(operation);
-    if (reply instanceof Failure && STALLS.has(reply.code)) this.#window.stalled();
+    if (reply instanceof Failure && STALLS.has(reply.code) && this.order.waiting(0) !== undefined)
+      this.#window.stalled();
     this.#window.answered(operation, operation.bytes, took);
+    this.order.finished(operation);
     if (this.#closed) return;
     if (this.#replyBytes > this.server.options.maxOutputBytes) this.#overflow();
     else if (this.#slots.first === operation) this.#scheduleFlush();
@@ -584,7 +618,7 @@ export class RespConnection implements MultiClient {
         break;
       }
     }
-    this.#window.drain();
+    this.order.resume();
     if (this.#ending && this.#slots.length === 0 && !this.#intake.isHolding) {
       if (this.#attaching) this.#handOver();
       else if (this.isDismissed) closeLingering(this.#socket);
@@ -663,7 +697,6 @@ export class RespConnection implements MultiClient {
     this.keptLocks.close();
     this.#parser.stop();
     this.order.stop();
-    this.#window.stop();
     this.blocked.stop();
     this.#slots.clear();
     this.server.stats.bufferedBytes -= this.#reportedBytes;

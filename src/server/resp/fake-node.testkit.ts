@@ -29,7 +29,7 @@ import { channelsAlone } from "../../node/network/channels/alone.testkit.ts";
 import type { Channels } from "../../node/network/channels/channels.ts";
 import { Inquiries } from "../../node/network/peers/inquiries.ts";
 import { BlockedCalls } from "../../node/requests/blocked-calls.ts";
-import { groupsOfTransaction, mergeReplies, splitByShard } from "../../node/calls/commands.ts";
+import { groupsOfTransaction, mergeReplies, partsByShard, splitByShard } from "../../node/calls/commands.ts";
 import { Watches } from "../../node/requests/watches.ts";
 import { lostFilesIn } from "../diagnostics/lost-folder.ts";
 
@@ -83,6 +83,7 @@ export class FakeNode implements KvorumNode {
     throw new Error("A fake node relays nothing.");
   }
   readonly backup = null;
+  readonly isHandingOver = false;
   wall = (): number => Date.now();
   readonly inquiries: Inquiries = new Inquiries({ self: () => this.self, peers: () => null });
   readonly lost = lostFilesIn("/does/not/exist");
@@ -177,7 +178,11 @@ export class FakeNode implements KvorumNode {
       done(refusal, null);
       return;
     }
-    const parts = splitByShard(this.#table, call) ?? NO_COORDINATOR;
+    const parts =
+      splitByShard(this.#table, call) ??
+      (call.spec.acrossShards
+        ? partsByShard(call, (key, database) => this.#table.groupOf(key, database))
+        : NO_COORDINATOR);
     if (parts instanceof Failure) {
       done(parts, null);
       return;

@@ -5,7 +5,7 @@
 import { Failure } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import type { Throttle } from "../security/throttle.ts";
-import { ARGUMENT_OVERHEAD } from "./parser.ts";
+import { ARGUMENT_OVERHEAD } from "../options/heap.ts";
 import { type ClientPause, mayWrite } from "./pause.ts";
 import type { Command } from "./session.ts";
 

@@ -8,7 +8,8 @@ import type { Args } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { Principal } from "../security/security.ts";
 import type { RespConnection } from "./connection.ts";
-import { ARGUMENT_OVERHEAD, excessOf } from "./parser.ts";
+import { ARGUMENT_OVERHEAD } from "../options/heap.ts";
+import { excessOf } from "./parser.ts";
 import { type Output, Pushes, ReplyWriter, replyBytes } from "./writer.ts";
 import { optionsByConsistency } from "./session/call-options.ts";
 

@@ -12,6 +12,7 @@ import { chosenDatabase } from "./databases.ts";
 import { Unconfirmed } from "../security/unconfirmed.ts";
 
 export interface MultiClient extends OperationClient {
+  lacksRoom(bytes: number): Failure | null;
   reply(reply: Reply): void;
   submit(operation: RunningCommand): void;
 }
@@ -139,9 +140,12 @@ export class Multi {
 
   #enqueue(transaction: Transaction, command: QueuedCommand, args: Args, bytes: number): true {
     const limit = this.#client.server.options.maxCommandBytes;
-    if (transaction.bytes + bytes > limit) {
-      this.refuse(new Failure(`ERR the transaction is over the limit of ${limit} bytes`));
-    } else {
+    const refusal =
+      transaction.bytes + bytes > limit
+        ? new Failure(`ERR the transaction is over the limit of ${limit} bytes`)
+        : this.#client.lacksRoom(transaction.bytes + bytes);
+    if (refusal !== null) this.refuse(refusal);
+    else {
       // Do not spend memory on a transaction that has already failed.
       if (!transaction.failed) transaction.queue(command, args, bytes);
       this.#mayWrite ||= mayWrite(command);
@@ -209,16 +213,8 @@ export class Multi {
       return;
     }
     const operation = new ExecOperation(this.#client, command, transaction, watches);
-    const { database } = this.#client;
     transaction.settle(this.#client);
-    if (this.#client.database !== database) {
-      // The outcome decides in which database the next commands run.
-      const resume = this.#client.hold();
-      operation.onEnd = (isCommitted) => {
-        if (!isCommitted) this.#client.database = database;
-        resume();
-      };
-    }
+    if (transaction.changesSession) operation.onEnd = this.#client.hold();
     this.#client.submit(operation);
   }
 

@@ -1,21 +1,23 @@
 /** In-flight commands: what each kind does once the connection's ordering lets it start. */
 import { performance } from "node:perf_hooks";
-import { binaryString } from "../../core/bytes.ts";
-import type { DatabaseKey } from "../../core/keys/databases.ts";
 import { keyGroupOf } from "../../core/placement/hash-slot.ts";
-import { commonUnit } from "../../core/placement/spans.ts";
+import type { Consistency } from "../../core/replication/replications.ts";
 import { Failure, flattened, OK, type Reply } from "../../core/reply.ts";
 import type { Args, CommandSpec } from "../../data/engine/contract.ts";
-import { type DatabaseCall, databaseKeysOf } from "../../data/engine/database-call.ts";
+import { type DatabaseCall, databaseKeysOf, databaseOfCall } from "../../data/engine/database-call.ts";
 import { failureReply } from "../../data/engine/failures.ts";
+import { routingKeyOf } from "../../data/engine/state/scope.ts";
 import { lacksCode } from "../../data/scripts/commands.ts";
-import type { CallOptions } from "../../node/api.ts";
+import type { CallOptions, ReplyCallback } from "../../node/api.ts";
+import { ELSEWHERE } from "../../node/requests/read-order.ts";
 import { carriesValues } from "../../node/calls/key-groups.ts";
 import { guaranteeOf, isBestEffort } from "../../node/network/channels/guarantees.ts";
 import type { DataCommand } from "./command-facts.ts";
-import { type Access, type CommandOrder, PipelinedCommand } from "./order.ts";
+import { RELIABLE_PUBLICATIONS, type Route, routeOf, type Sender } from "./lanes.ts";
+import { type CommandOrder, PipelinedCommand } from "./order.ts";
+import type { Member, Runs } from "./runs.ts";
 import type { ScriptCalls } from "./script-calls.ts";
-import { callOptionsFor, forScripts } from "./session/call-options.ts";
+import { callOptionsFor, callOptionsOf, forScripts } from "./session/call-options.ts";
 import {
   type Command,
   type OrderedCommand,
@@ -33,7 +35,10 @@ import { type RespVersion } from "./writer.ts";
 export interface OperationClient extends Session, Dismissible {
   readonly server: OperationServer;
   readonly blocked: Blocked;
-  readonly order: Pick<CommandOrder, "behindBarrier">;
+  readonly order: Pick<CommandOrder, "waiting">;
+  readonly runs: Runs;
+  /** For how many more replies it has memory. */
+  readonly roomForReplies: number;
   readonly scriptCalls: ScriptCalls;
   readonly isDismissed: boolean;
   /** Why its user may not run this command now, or null. */
@@ -55,20 +60,6 @@ interface OperationServer extends ServerContext {
 
 export const NO_ARGS: Args = [];
 
-/** Whether some of the keys may move without the others, delaying this command while later ones proceed. */
-const mayPart = (node: ServerContext["node"], keys: readonly DatabaseKey[]): boolean =>
-  keys.length > 1 &&
-  keys.some(({ key, database }) => node.keyspaceSpec(key, database)?.layout !== undefined) &&
-  commonUnit(keys.map(({ key }) => key)) === null;
-
-/** A transaction over several shards reaches them later than what is pipelined behind it would. */
-function spansShards({ server: { node } }: OperationClient, keys: readonly DatabaseKey[]): boolean {
-  if (keys.length < 2) return false;
-  if (mayPart(node, keys)) return true;
-  const group = node.groupOfKey(keys[0]!.key, keys[0]!.database);
-  return keys.some(({ key, database }) => node.groupOfKey(key, database) !== group);
-}
-
 /** Also within one shard, such a command takes the way of a transaction if its keys are of several key groups. */
 function runsApart({ server: { node } }: OperationClient, call: DatabaseCall): boolean {
   if (!carriesValues(call.spec)) return false;
@@ -78,15 +69,14 @@ function runsApart({ server: { node } }: OperationClient, call: DatabaseCall): b
   return new Set(keys.map(({ key }) => keyGroupOf(key))).size > 1;
 }
 
-/** A sequential read behind a read that asks the leader would overtake it, and could show an older state. */
-const accessOfLinearizableRead = ({ consistency }: Session): Access =>
-  consistency === "sequential" ? "exclusive" : "read";
-
-export abstract class RunningCommand extends PipelinedCommand implements Slot {
+export abstract class RunningCommand extends PipelinedCommand implements Slot, Sender {
   readonly connection: OperationClient;
   readonly version: RespVersion;
   readonly silent: boolean;
   readonly command: Command;
+  readonly isClusterAware: boolean;
+  readonly isTracked: boolean;
+  readonly consistency: Consistency;
   /** The one that it was sent in. A later SELECT may have changed the connection's. */
   readonly database: number;
   /** Empty once it is answered. */
@@ -99,7 +89,7 @@ export abstract class RunningCommand extends PipelinedCommand implements Slot {
   nextSlot: Slot | undefined;
   answered = false;
   reply: Reply = null;
-  /** Set if it was sent along with an earlier blocking pop. Without a reply it was not done, and runs alone. */
+  /** Set if it was sent, or given up, along with an earlier command. Without a reply it was not done. */
   sentAhead: { readonly reply: Reply | undefined } | null = null;
 
   constructor(connection: OperationClient, command: Command, args: Args, bytes: number) {
@@ -111,6 +101,13 @@ export abstract class RunningCommand extends PipelinedCommand implements Slot {
     this.version = connection.version;
     this.silent = connection.replyMode !== "on";
     this.bytes = bytes;
+    this.isClusterAware = connection.cluster !== null;
+    this.isTracked = connection.tracker !== null;
+    this.consistency = callOptionsOf(connection).consistency ?? "linearizable";
+  }
+
+  findRoute(): Route | null {
+    return null;
   }
 
   protected abstract execute(): void;
@@ -142,45 +139,89 @@ export abstract class RunningCommand extends PipelinedCommand implements Slot {
   }
 }
 
-export class DataOperation extends RunningCommand {
-  readonly access: Access;
+export class DataOperation extends RunningCommand implements Member {
   readonly #command: DataCommand;
   readonly options: CallOptions;
+  isSingle = false;
+  /** The commands that it takes along, itself included. */
+  #run: readonly DataOperation[] | null = null;
 
   constructor(connection: OperationClient, command: DataCommand, args: Args, bytes: number) {
     super(connection, command, args, bytes);
-    const { spec } = command;
-    const call = dataCall(command, args, this.database);
-    const isBarrier =
-      spec.apart !== undefined &&
-      (spec.acrossShards === undefined
-        ? spansShards(connection, databaseKeysOf(call)) || runsApart(connection, call)
-        : spec.access === "write" && mayPart(connection.server.node, databaseKeysOf(call)));
-    this.access = isBarrier ? "barrier" : spec.access;
     this.#command = command;
-    this.options = callOptionsFor(connection, call);
+    this.options = callOptionsFor(connection, this.call);
   }
 
-  keys(): string[] {
-    const { args } = this;
-    return this.#command.spec.keys(args).map((position) => binaryString(args[position]!));
+  get call(): DatabaseCall {
+    return dataCall(this.#command, this.args, this.database);
+  }
+
+  override findRoute(): Route | null {
+    const { call, connection } = this;
+    if (this.sentAhead?.reply !== undefined || runsApart(connection, call)) return null;
+    return routeOf(connection.server.node, databaseKeysOf(call), call.spec.access, this);
+  }
+
+  override gathers(): boolean {
+    const { order, runs } = this.connection;
+    if (order.waiting(1) === undefined) return false;
+    const waiting = (others: number): DataOperation | null => {
+      const next = order.waiting(others);
+      return next instanceof DataOperation && next.sentAhead?.reply === undefined ? next : null;
+    };
+    this.#run = runs.gather(waiting, this.connection.roomForReplies);
+    return this.#run !== null;
   }
 
   protected execute(): void {
-    const call = dataCall(this.#command, this.args, this.database);
+    const { call, traffic, options } = this;
     const { node } = this.connection.server;
-    const done = (reply: Reply): void =>
-      this.connection.answer(this, this.#command.pairs && this.version === 2 ? flattened(reply) : reply);
+    const done = (reply: Reply): void => this.connection.answer(this, this.#formed(reply));
+    if (this.#run !== null) this.#executeRun(this.#run, done);
+    else if (traffic === null) this.#executeAlone(done);
+    else if (traffic.reads !== null) traffic.reads.add((answer) => this.#readInOrder(call, answer), done);
+    else if (traffic.access === call.spec.access) node.execute(call, options, done);
+    else
+      node.transaction([call], [], this.connection.callOptions.linearizable, (replies) =>
+        done(replies instanceof Failure ? replies : (replies as readonly Reply[])[0]!),
+      );
+  }
+
+  #formed(reply: Reply): Reply {
+    return this.#command.pairs && this.version === 2 ? flattened(reply) : reply;
+  }
+
+  #executeAlone(done: (reply: Reply) => void): void {
+    const { call, options } = this;
+    const { node } = this.connection.server;
     const isContainer = this.command.subcommands !== undefined;
     const anywhere = isContainer && call.spec.keys(call.args).length === 0 ? node.shards()[0] : undefined;
-    if (anywhere === undefined) node.execute(call, this.options, done);
-    else node.executeOn(anywhere.group, call, this.options, done);
+    if (anywhere === undefined) node.execute(call, options, done);
+    else node.executeOn(anywhere.group, call, options, done);
+  }
+
+  #readInOrder(call: DatabaseCall, answer: ReplyCallback): void {
+    const { server, callOptions } = this.connection;
+    const { lane, count } = this.traffic!;
+    server.node.execute(call, count > 1 ? callOptions.pipelined : this.options, (reply, seen) => {
+      const hasMoved = server.node.groupOfKey(routingKeyOf(call), databaseOfCall(call)) !== lane;
+      answer(reply, hasMoved ? ELSEWHERE : seen);
+    });
+  }
+
+  #executeRun(run: readonly DataOperation[], done: (reply: Reply) => void): void {
+    const { runs, server, callOptions } = this.connection;
+    this.#run = null;
+    runs.send(server.node, run, callOptions.linearizable, (replies) => {
+      for (const [at, reply] of replies.entries()) run[at]!.sentAhead = { reply: run[at]!.#formed(reply) };
+      if (replies.length > 0) done(replies[0]!);
+      else this.#executeAlone(done);
+    });
   }
 }
 
 export class ScriptOperation extends RunningCommand {
-  readonly access: Access;
-  override isScript = true;
+  readonly #isDirect: boolean;
   readonly isAlone: boolean;
   changedKeys: Args = NO_ARGS;
   readonly #spec: CommandSpec;
@@ -196,13 +237,16 @@ export class ScriptOperation extends RunningCommand {
     );
     // NOLOOP tells a script's changes from those of others only if nothing else runs on the connection.
     this.isAlone = tracker?.settings.flags.has("noloop") === true && command.spec.script !== undefined;
-    this.access = scriptCalls.isDirect(server.node, call) && !this.isAlone ? "write" : "barrier";
+    this.#isDirect = scriptCalls.isDirect(server.node, call) && !this.isAlone;
     this.#spec = command.spec;
     this.#options = this.isAlone ? { ...options, onChanged: (keys) => (this.changedKeys = keys) } : options;
   }
 
-  keys(): string[] {
-    return [];
+  override findRoute(): Route | null {
+    if (!this.#isDirect) return null;
+    const { args, database } = this;
+    const key = routingKeyOf({ spec: this.#spec, args });
+    return routeOf(this.connection.server.node, [{ key, database }], "write", this);
   }
 
   protected execute(): void {
@@ -276,19 +320,16 @@ export class Blocked {
 }
 
 export class OrderedOperation extends RunningCommand {
-  readonly access: Access;
   readonly #command: OrderedCommand;
 
   constructor(connection: OperationClient, command: OrderedCommand, args: Args, bytes: number) {
     super(connection, command, args, bytes);
-    if (command.name === "publish" && !isBestEffort(guaranteeOf(args[0]!))) this.access = "publish";
-    else this.access = command.key === undefined || command.keyRole !== undefined ? "barrier" : "read";
     this.#command = command;
   }
 
-  keys(): string[] {
-    const { key } = this.#command;
-    return key === undefined ? [] : [binaryString(this.args[key]!)];
+  override findRoute(): Route | null {
+    const isReliable = this.command.name === "publish" && !isBestEffort(guaranteeOf(this.args[0]!));
+    return isReliable ? RELIABLE_PUBLICATIONS : null;
   }
 
   protected execute(): void {
@@ -302,7 +343,6 @@ export class OrderedOperation extends RunningCommand {
 }
 
 export class WatchOperation extends RunningCommand {
-  readonly access: Access;
   readonly #watches: WatchedKeys;
 
   constructor(
@@ -313,12 +353,7 @@ export class WatchOperation extends RunningCommand {
     bytes: number,
   ) {
     super(connection, command, args, bytes);
-    this.access = accessOfLinearizableRead(connection);
     this.#watches = watches;
-  }
-
-  keys(): string[] {
-    return this.args.map(binaryString);
   }
 
   protected execute(): void {
@@ -345,8 +380,7 @@ export class WatchOperation extends RunningCommand {
 }
 
 export class ExecOperation extends RunningCommand {
-  readonly access: Access;
-  onEnd: ((isCommitted: boolean) => void) | undefined;
+  onEnd: (() => void) | undefined;
   readonly #transaction: Transaction;
   readonly #options: CallOptions;
   readonly #watches: WatchedKeys;
@@ -358,19 +392,18 @@ export class ExecOperation extends RunningCommand {
     watches: WatchedKeys,
   ) {
     super(connection, command, NO_ARGS, transaction.bytes);
-    const isBarrier =
-      spansShards(connection, transaction.keys(watches)) ||
-      transaction.calls().some((call) => runsApart(connection, call));
-    const access = isBarrier ? "barrier" : transaction.access(watches);
-    this.access = access === "read" ? accessOfLinearizableRead(connection) : access;
     this.#transaction = transaction;
     const options = transaction.options(connection);
-    this.#options = access === "barrier" ? connection.scriptCalls.withInfo(connection, options) : options;
+    this.#options = transaction.hasSteps ? connection.scriptCalls.withInfo(connection, options) : options;
     this.#watches = watches;
   }
 
-  keys(): string[] {
-    return this.#transaction.keys(this.#watches).map(({ key }) => binaryString(key));
+  /** Also one that only reads goes through the log. One with watched keys may be sent a second time. */
+  override findRoute(): Route | null {
+    const { connection } = this;
+    const isApart = this.calls().some((call) => runsApart(connection, call));
+    if (isApart || this.#transaction.hasSteps || this.#watches.names.size > 0) return null;
+    return routeOf(connection.server.node, this.#transaction.keys(this.#watches), "write", this);
   }
 
   override calls(): readonly DatabaseCall[] {
@@ -379,7 +412,7 @@ export class ExecOperation extends RunningCommand {
 
   protected override refuse(): void {
     super.refuse();
-    this.onEnd?.(false);
+    this.onEnd?.();
   }
 
   protected execute(): void {
@@ -388,7 +421,7 @@ export class ExecOperation extends RunningCommand {
     this.#transaction.run(connection, this.#options, this.version, this.#watches, probe, (reply) => {
       if (Array.isArray(reply)) this.#transaction.count(connection.server.shared.monitoring, reply);
       connection.answer(this, reply);
-      this.onEnd?.(Array.isArray(reply));
+      this.onEnd?.();
     });
   }
 }

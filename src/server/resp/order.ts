@@ -1,319 +1,200 @@
 /**
- * Orders the commands of one connection.
- *
- * A pipelining client expects Redis semantics: each command sees the effects of those before it. Waiting for
- * every reply would cost a replication round per command, so a command waits only if it could observe the
- * difference:
- *
- * - Reads run concurrently, and so do writes. A node preserves the order of one connection's writes to a
- *   shard, so a write waits only for earlier writes to start.
- * - A read waits for earlier writes of its keys, and a write for earlier reads of its keys (a lease read
- *   could otherwise be reordered with either).
- * - An exclusive operation (a transaction that also reads) waits for, and blocks, everything on its keys.
- * - A script is a write with unknown keys: it runs concurrently with writes, and is a barrier to everything
- *   else.
- * - A barrier (a command over the whole store, such as DBSIZE, or a cross-shard transaction) waits for, and
- *   blocks, everything.
- * - Reliable publications wait for their majority together, and are a barrier to everything else.
- *
- * Waiting is FIFO per key. An operation requests all its keys at once, so there is no deadlock. Keys are not
- * tracked while all in-flight operations are of one kind.
- *
- * As in Redis, when a write fails, those pipelined behind it may still succeed.
+ * A connection's commands take effect in their order (SPEC.md). A command starts when all earlier ones are
+ * answered, unless they are in its *lane*, which keeps them in order by itself (`lanes.ts`).
  */
+import { ReadOrder } from "../../node/requests/read-order.ts";
+import type { Lane, Route } from "./lanes.ts";
+import type { Window } from "./window.ts";
 
-export type Access = "read" | "write" | "exclusive" | "barrier" | "publish";
+/** So many commands in a row that wait for nothing are worth a round of their own. */
+export const LONG_STRETCH = 32;
 
 export abstract class PipelinedCommand {
-  abstract readonly access: Access;
-  /** Binary strings; not asked for while all operations under way are of one kind. Unused for a barrier. */
-  abstract keys(): readonly string[];
+  /** Its way by the present catalog. Null: it runs alone. */
+  abstract findRoute(): Route | null;
   /** Runs the operation, which must eventually call `CommandOrder.finished`. Called once. */
   abstract start(): void;
 
-  /** A write that may touch keys which it does not name. */
-  isScript = false;
+  /** Asked when nothing is under way. True: it takes waiting commands along, and so runs alone. */
+  gathers(): boolean {
+    return false;
+  }
 
-  /** Owned by `CommandOrder`: links in the list of unfinished operations, and the keys still awaited. */
-  before: PipelinedCommand | null = null;
-  next: PipelinedCommand | null = null;
-  waitingFor = 0;
-  held: readonly string[] | null = null;
+  /** The fields below are owned by `CommandOrder`. */
+  route: Route | null = null;
+  /** Set from its start, unless it runs alone. */
+  traffic: Traffic | null = null;
 }
 
-/** A barrier that does nothing. */
-class Fence extends PipelinedCommand {
-  readonly access = "barrier";
-  readonly #order: CommandOrder;
+/** The unanswered commands of one lane. Among writes, a read goes through the log. */
+export interface Traffic {
+  readonly lane: Lane;
+  readonly access: Route["access"];
+  count: number;
+  /** For linearizable reads of a shard, which may be served in any order. */
+  readonly reads: ReadOrder | null;
+}
 
-  constructor(order: CommandOrder) {
+/** The place of something that the connection does by itself. */
+class Turn extends PipelinedCommand {
+  readonly start: () => void;
+
+  constructor(start: () => void) {
     super();
-    this.#order = order;
+    this.start = start;
   }
 
-  keys(): readonly string[] {
-    return [];
-  }
-
-  start(): void {
-    this.#order.finished(this);
+  findRoute(): null {
+    return null;
   }
 }
 
-class KeyWaiters {
-  access: Access;
-  /** How many operations hold the key, all of this access. */
-  holders = 0;
-  /** Holders still waiting for another key. Nothing may overtake them, not even compatible operations. */
-  unstarted = 0;
-  #waiting: PipelinedCommand[] = [];
-  #head = 0;
-
-  constructor(access: Access) {
-    this.access = access;
-  }
-
-  get empty(): boolean {
-    return this.holders === 0 && this.#head === this.#waiting.length;
-  }
-
-  /** Whether an operation may hold the key, if nothing else waits for it. */
-  admits(access: Access): boolean {
-    if (this.holders === 0) return true;
-    return this.access === access && access !== "exclusive" && this.unstarted === 0;
-  }
-
-  hold(access: Access): void {
-    this.access = access;
-    this.holders++;
-    this.unstarted++;
-  }
-
-  wait(operation: PipelinedCommand): void {
-    this.#waiting.push(operation);
-  }
-
-  peek(): PipelinedCommand | undefined {
-    return this.#waiting[this.#head];
-  }
-
-  shift(): void {
-    this.#head++;
-    if (this.#head > 64 && this.#head * 2 > this.#waiting.length) {
-      this.#waiting = this.#waiting.slice(this.#head);
-      this.#head = 0;
-    }
-  }
-}
+const isShard = (lane: Lane): boolean => typeof lane === "number";
 
 export class CommandOrder {
-  /** Unfinished operations in order, as a linked list. Those behind a barrier are in `#behind` instead. */
-  #first: PipelinedCommand | null = null;
-  #last: PipelinedCommand | null = null;
-  #unfinished = 0;
-  #unfinishedScripts = 0;
-  /** The access kind of all unfinished operations, while keys are not tracked. */
-  #access: Access = "read";
-  #tracking = false;
-  readonly #keys = new Map<string, KeyWaiters>();
-
-  /** An operation that could not start yet, and all that came after it. */
-  #behind: PipelinedCommand[] = [];
-  #behindHead = 0;
-  #barrierRuns = false;
-
-  /** May start now; run in a loop, so that operations that finish at once do not nest. */
-  #ready: PipelinedCommand[] = [];
-  #running = false;
+  readonly #window: Pick<Window, "isOpen" | "drained">;
+  #waitsForWindow = false;
+  /** More than one only for a cluster-aware client. */
+  readonly #traffic: Traffic[] = [];
+  #runsAlone = false;
+  #waiting: PipelinedCommand[] = [];
+  #head = 0;
+  /** Commands start in a loop, so that those that finish at once do not nest. */
+  #isStarting = false;
   #stopped = false;
+
+  constructor(window: Pick<Window, "isOpen" | "drained">) {
+    this.#window = window;
+  }
 
   submit(operation: PipelinedCommand): void {
     if (this.#stopped) return;
-    if (this.#barrierRuns || this.#behindHead < this.#behind.length) this.#behind.push(operation);
-    else this.#admit(operation);
-    this.#run();
+    operation.route = operation.findRoute();
+    const others = this.#waiting.push(operation) - this.#head - 1;
+    const mayFreeRead = operation.route?.access === "write" && this.waiting(0)!.route?.access === "read";
+    if (others === 0 || (mayFreeRead && others <= LONG_STRETCH)) this.#advance(operation);
   }
 
-  /** While a barrier runs: the operation that has so many others between itself and the barrier. */
-  behindBarrier(others: number): PipelinedCommand | undefined {
-    return this.#behind[this.#behindHead + others];
+  get isIdle(): boolean {
+    return !this.#runsAlone && this.#traffic.length === 0 && this.#head === this.#waiting.length;
   }
 
-  /** Later operations wait for all earlier ones. */
-  fence(): void {
-    if (!(this.#behind.at(-1) instanceof Fence)) this.submit(new Fence(this));
+  afterEarlier(work: () => void): void {
+    const turn: Turn = new Turn(() => {
+      this.finished(turn);
+      work();
+    });
+    this.submit(turn);
+  }
+
+  /** The waiting command that has so many others before it. */
+  waiting(others: number): PipelinedCommand | undefined {
+    return this.#waiting[this.#head + others];
   }
 
   finished(operation: PipelinedCommand): void {
-    if (operation.access === "barrier") this.#barrierRuns = false;
-    this.#unlink(operation);
-    if (operation.held !== null) this.#release(operation.held);
-    operation.held = null;
-    if (this.#unfinished === 0) this.#tracking = false;
-    this.#run();
+    const { traffic } = operation;
+    operation.route = operation.traffic = null;
+    if (traffic === null) this.#runsAlone = false;
+    else if (--traffic.count > 0) {
+      this.resume();
+      return;
+    } else {
+      const last = this.#traffic.pop()!;
+      if (last !== traffic) this.#traffic[this.#traffic.indexOf(traffic)] = last;
+    }
+    this.#advance(null);
+  }
+
+  /** The window may have opened. */
+  resume(): void {
+    if (this.#waitsForWindow) this.#advance(null);
   }
 
   /** Discards waiting operations, because the client is gone. */
   stop(): void {
     this.#stopped = true;
-    this.#behind = [];
-    this.#behindHead = 0;
-    this.#ready = [];
+    this.#waiting = [];
+    this.#head = 0;
   }
 
-  #run(): void {
-    if (this.#running || (this.#ready.length === 0 && this.#behindHead === this.#behind.length)) return;
-    this.#running = true;
+  #advance(justRouted: PipelinedCommand | null): void {
+    if (this.#isStarting) return;
+    this.#isStarting = true;
     try {
-      for (;;) {
-        const ready = this.#ready;
-        if (ready.length > 0) {
-          this.#ready = [];
-          for (const operation of ready) if (!this.#stopped) operation.start();
-          continue;
-        }
-        const head = this.#behind[this.#behindHead];
-        if (head === undefined || this.#barrierRuns) return;
-        if (this.#staysBehind(head)) return;
-        if (++this.#behindHead === this.#behind.length) {
-          this.#behind = [];
-          this.#behindHead = 0;
-        }
-        this.#admit(head);
+      for (let next = this.waiting(0); next !== undefined && !this.#runsAlone; next = this.waiting(0)) {
+        this.#waitsForWindow = !this.#window.isOpen;
+        if (this.#waitsForWindow) return;
+        // The catalog may have changed while it waited.
+        if (next !== justRouted) next.route = next.findRoute();
+        if (!this.#admits(next)) return;
+        this.#shift();
+        next.start();
       }
     } finally {
-      this.#running = false;
+      this.#isStarting = false;
     }
   }
 
-  #staysBehind({ access, isScript }: PipelinedCommand): boolean {
-    if (this.#unfinished === 0) return false;
-    if (access === "publish" || this.#access === "publish") return access !== this.#access;
-    if (access !== "write") return access === "barrier" || this.#unfinishedScripts > 0;
-    return isScript && (this.#tracking || this.#access !== "write");
-  }
-
-  #admit(operation: PipelinedCommand): void {
-    const { access } = operation;
-    if (this.#staysBehind(operation)) {
-      this.#behind.push(operation);
-      return;
-    }
-    if (access === "barrier") {
-      this.#barrierRuns = true;
-    } else if (this.#unfinished === 0) {
-      this.#access = access;
-    } else if (!this.#tracking && (access !== this.#access || access === "exclusive")) {
-      this.#track();
-    }
-    this.#link(operation);
-    if (!this.#tracking) this.#startNow(operation);
-    else if (this.#claim(operation)) this.#start([operation]);
-  }
-
-  /** Fast path: most commands wait for nothing and need no list. */
-  #startNow(operation: PipelinedCommand): void {
-    if (this.#running) {
-      this.#ready.push(operation);
-      return;
-    }
-    this.#running = true;
-    try {
-      operation.start();
-    } finally {
-      this.#running = false;
+  #shift(): void {
+    if (++this.#head === this.#waiting.length) {
+      if (this.#head === 1) this.#waiting.pop();
+      else this.#waiting = [];
+      this.#head = 0;
+      this.#window.drained();
+    } else if (this.#head > 64 && this.#head * 2 > this.#waiting.length) {
+      this.#waiting = this.#waiting.slice(this.#head);
+      this.#head = 0;
     }
   }
 
-  /** Starts tracking keys once operations of two kinds meet. In-flight operations acquire theirs. */
-  #track(): void {
-    this.#tracking = true;
-    for (let operation = this.#first; operation !== null; operation = operation.next) {
-      const keys = distinct(operation.keys());
-      operation.held = keys;
-      for (const key of keys) this.#queueOf(key, operation.access).holders++;
+  #admits(operation: PipelinedCommand): boolean {
+    const { route } = operation;
+    const isIdle = this.#traffic.length === 0;
+    if (route === null || (isIdle && operation.gathers())) return (this.#runsAlone = isIdle);
+    if (route.access === "write") return this.#joins(operation, route.lane, "write");
+    const isAmongReads = this.#trafficOf(route.lane)?.access === "read";
+    return !isAmongReads && this.#holdsUpWrite(route)
+      ? this.#joins(operation, route.logLane!, "write")
+      : this.#joins(operation, route.lane, "read");
+  }
+
+  /** Whether a write waits close behind the first read. Waiting for the read would cost it a round. */
+  #holdsUpWrite({ logLane }: Route): boolean {
+    if (logLane === null) return false;
+    for (let others = 1; others <= LONG_STRETCH; others++) {
+      const route = this.waiting(others)?.route;
+      if (route === undefined || route === null) break;
+      if (route.logLane !== logLane) {
+        if (!route.isClusterAware) break;
+      } else if (route.access === "write") return true;
     }
+    return false;
   }
 
-  /** Requests all keys at once. Returns true if all were granted. */
-  #claim(operation: PipelinedCommand): boolean {
-    const keys = distinct(operation.keys());
-    operation.held = keys;
-    for (const key of keys) {
-      const queue = this.#queueOf(key, operation.access);
-      if (queue.peek() === undefined && queue.admits(operation.access)) {
-        queue.hold(operation.access);
-      } else {
-        queue.wait(operation);
-        operation.waitingFor++;
-      }
-    }
-    return operation.waitingFor === 0;
+  #trafficOf(lane: Lane): Traffic | undefined {
+    for (const traffic of this.#traffic) if (traffic.lane === lane) return traffic;
+    return undefined;
   }
 
-  #queueOf(key: string, access: Access): KeyWaiters {
-    let queue = this.#keys.get(key);
-    if (queue === undefined) {
-      queue = new KeyWaiters(access);
-      this.#keys.set(key, queue);
-    }
-    return queue;
-  }
-
-  /**
-   * Starts operations that hold all their keys. Compatible ones that this unblocks are appended to the list.
-   */
-  #start(starting: PipelinedCommand[]): void {
-    for (const operation of starting) {
-      this.#ready.push(operation);
-      for (const key of operation.held!) {
-        const queue = this.#keys.get(key)!;
-        queue.unstarted--;
-        grant(queue, starting);
-      }
-    }
-  }
-
-  #release(keys: readonly string[]): void {
-    const starting: PipelinedCommand[] = [];
-    for (const key of keys) {
-      const queue = this.#keys.get(key)!;
-      queue.holders--;
-      if (queue.empty) this.#keys.delete(key);
-      else grant(queue, starting);
-    }
-    this.#start(starting);
-  }
-
-  #link(operation: PipelinedCommand): void {
-    operation.before = this.#last;
-    if (this.#last === null) this.#first = operation;
-    else this.#last.next = operation;
-    this.#last = operation;
-    this.#unfinished++;
-    if (operation.isScript) this.#unfinishedScripts++;
-  }
-
-  #unlink(operation: PipelinedCommand): void {
-    if (operation.before === null) this.#first = operation.next;
-    else operation.before.next = operation.next;
-    if (operation.next === null) this.#last = operation.before;
-    else operation.next.before = operation.before;
-    operation.before = null;
-    operation.next = null;
-    this.#unfinished--;
-    if (operation.isScript) this.#unfinishedScripts--;
-  }
-}
-
-const distinct = (keys: readonly string[]): readonly string[] =>
-  keys.length > 1 ? [...new Set(keys)] : keys;
-
-/** Grants the key to the next waiters, and adds those that now hold all their keys to `starting`. */
-function grant(queue: KeyWaiters, starting: PipelinedCommand[]): void {
-  for (let next = queue.peek(); next !== undefined && queue.admits(next.access); next = queue.peek()) {
-    queue.shift();
-    queue.hold(next.access);
-    if (--next.waitingFor === 0) starting.push(next);
+  #joins(operation: PipelinedCommand, lane: Lane, access: Route["access"]): boolean {
+    const other = this.#traffic[0];
+    const passesOtherShards =
+      operation.route!.isClusterAware && isShard(lane) && isShard(other?.lane ?? lane);
+    if (!passesOtherShards && other !== undefined && (other.lane !== lane || this.#traffic.length > 1))
+      return false;
+    let traffic = this.#trafficOf(lane);
+    if (traffic === undefined) {
+      traffic = {
+        lane,
+        access,
+        count: 0,
+        reads: access === "read" && isShard(lane) ? new ReadOrder() : null,
+      };
+      this.#traffic.push(traffic);
+    } else if (traffic.access !== access) return false;
+    traffic.count++;
+    operation.traffic = traffic;
+    return true;
   }
 }

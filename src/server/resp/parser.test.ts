@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ARGUMENT_OVERHEAD, FramingError, RequestParser } from "./parser.ts";
+import { ARGUMENT_OVERHEAD } from "../options/heap.ts";
+import { FramingError, RequestParser } from "./parser.ts";
 import { tries } from "../../../test/extent.ts";
 
 const LIMITS = { maxBulkBytes: 1000, maxCommandBytes: 4000 };
@@ -18,7 +19,7 @@ function newParser(limits = LIMITS): Read {
   const parser = new RequestParser(limits, {
     onCommand: (source, start, end, args) =>
       commands.push([text(source.subarray(start, end)), ...args.map(text)]),
-    onOversized: (reason) => oversized.push(reason),
+    onOversized: (reason) => oversized.push(reason as string),
   });
   return { commands, oversized, parser };
 }
@@ -93,14 +94,26 @@ describe("the parser", () => {
     ["*1\r\n$4\r\nPINGxx", "expected CR LF after a bulk"],
     ['set a "b\r\n', "unbalanced quotes in request"],
     ['set a "b"c\r\n', "unbalanced quotes in request"],
+    ...[
+      ...["POST /", "PUT /a?b", "DEL /key", "OPTIONS *", "SET http://host/"].map(
+        (start) => `${start} HTTP/1.1`,
+      ),
+      "post",
+      "Host: localhost",
+      "\x16\x03\x01",
+    ].map((line) => [
+      `${line}\r\nFLUSHALL\r\n`,
+      "this port is for Redis clients, and got HTTP or another protocol",
+    ]),
     [`${"x".repeat(70_000)}`, "too big inline request"],
   ])("answers %j with its own error", (wire, complaint) => {
     for (const step of [wire.length, Math.ceil(wire.length / 100)]) {
-      const { parser } = newParser();
+      const { parser, commands } = newParser();
       const feed = (): void => {
         for (let at = 0; at < wire.length; at += step) parser.feed(bytes(wire.slice(at, at + step)));
       };
       expect(feed).toThrow(new FramingError(`Protocol error: ${complaint}`));
+      expect(commands).toEqual([]);
     }
   });
 

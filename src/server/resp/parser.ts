@@ -6,7 +6,10 @@
  * An argument that lies within one chunk is a view of it. One that spans chunks is assembled once, when its
  * last byte arrives. Every length is checked before memory is held for it.
  */
+import { binaryString } from "../../core/bytes.ts";
 import { concat } from "../../core/encoding/pieces.ts";
+import type { Failure } from "../../core/reply.ts";
+import { ARGUMENT_OVERHEAD, MANY_VALUES } from "../options/heap.ts";
 
 /** An unrecoverable framing error. `message` is sent to the client before it is disconnected. */
 export class FramingError extends Error {
@@ -28,11 +31,10 @@ export interface RequestHandler {
    */
   onCommand(source: Uint8Array, nameStart: number, nameEnd: number, args: Uint8Array[], bytes: number): void;
   /** A well-formed command over a limit. It was read to its end and dropped. */
-  onOversized(reason: string): void;
+  onOversized(reason: string | Failure): void;
+  /** A command with many arguments begins, which count so many bytes. Returns why it is to be dropped, or null. */
+  lacksRoom?(bytes: number): Failure | null;
 }
-
-/** Roughly what a view costs beside its bytes, so that a million empty arguments are not free. */
-export const ARGUMENT_OVERHEAD = 64;
 
 /** As in Redis 7: more is taken for garbage. What a command may take in memory is limited apart from it. */
 const MAX_MULTIBULK = 2 ** 31 - 1;
@@ -52,6 +54,14 @@ const DOLLAR = 36;
 const INCOMPLETE = -3;
 const INVALID = -2;
 const NEGATIVE = -1;
+
+/**
+ * A web page can make a browser send lines of its choice to any port, after a first one that it cannot choose: that of
+ * an HTTP request, whose method may be the name of a command, or the binary start of TLS or TURN. Like Redis, the parser
+ * also stops at `POST` and `Host:`.
+ */
+// oxlint-disable-next-line no-control-regex -- TLS and TURN begin with control characters.
+const OTHER_PROTOCOL = /^(?:\S+ (?:\*|\/.*|\w+:\/\/.*) HTTP\/\d\.\d$|post\b|host:|[\0-\b\x0e-\x1f])/is;
 
 const EMPTY = new Uint8Array(0);
 
@@ -76,7 +86,7 @@ export class RequestParser {
   /** The name, when it came in an earlier chunk. */
   #name: Uint8Array | null = null;
   /** Why the present command is skipped; null when it is not. */
-  #oversized: string | null = null;
+  #oversized: string | Failure | null = null;
 
   /** Remaining bytes, including CR LF, of an argument that spans chunks; 0 if there is none. */
   #missing = 0;
@@ -96,9 +106,12 @@ export class RequestParser {
     this.#handler = handler;
   }
 
-  /** Bytes held for a command that is not complete yet. */
+  /** Bytes held for a command that is not complete yet, and reserved for the arguments that it has announced. */
   get buffered(): number {
-    return Math.max(0, this.#commandBytes - this.#missing) + this.#inlineBytes + this.#carry.length;
+    const announced = this.#oversized === null ? this.#remaining * ARGUMENT_OVERHEAD : 0;
+    return (
+      announced + Math.max(0, this.#commandBytes - this.#missing) + this.#inlineBytes + this.#carry.length
+    );
   }
 
   /** From now on everything is ignored, also the rest of the chunk being read. */
@@ -215,6 +228,9 @@ export class RequestParser {
     this.#commandBytes = 0;
     this.#name = null;
     this.#oversized = null;
+    if (count < MANY_VALUES) return;
+    const bytes = count * ARGUMENT_OVERHEAD;
+    this.#oversized = excessOf(this.#limits, 0, bytes) ?? this.#handler.lacksRoom?.(bytes) ?? null;
   }
 
   #complete(source: Uint8Array, nameStart: number, nameEnd: number): void {
@@ -325,6 +341,10 @@ export class RequestParser {
     this.#inline = [];
     this.#inlineBytes = 0;
     if (line[line.length - 1] === CR) line = line.subarray(0, line.length - 1);
+    if (OTHER_PROTOCOL.test(binaryString(line)))
+      throw new FramingError(
+        "Protocol error: this port is for Redis clients, and got HTTP or another protocol",
+      );
     const words = splitWords(line);
     const name = words.shift();
     if (name !== undefined) {

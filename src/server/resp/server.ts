@@ -30,6 +30,7 @@ import { RespConnection, type ConnectionHost } from "./connection.ts";
 import type { RespOptions } from "../options/resp-limits.ts";
 import { newStats, type RespStats, type Traffic, type EndpointInfo } from "./endpoint.ts";
 import type { Command } from "./session.ts";
+import { reachClients } from "./session/client.ts";
 import { SESSION_COMMANDS } from "./session/index.ts";
 import { Shared } from "./shared.ts";
 import { type LocalClient, runLocally } from "./local-client.ts";
@@ -109,7 +110,6 @@ export class RespServer implements ConnectionHost {
   readonly #port: number;
   readonly #server: Server;
   readonly #budget: ConnectionBudget | undefined;
-  #nextId = 1;
   #warnedAt = -Infinity;
   #toFlush: RespConnection[] = [];
   #timers: { stop(): void }[] = [];
@@ -128,6 +128,7 @@ export class RespServer implements ConnectionHost {
     this.log = log;
     this.shared = shared;
     this.options = shared.options;
+    shared.allClients.ports.add((request) => reachClients(this.clients.values(), request));
     this.security = security ?? new Security({ node, log });
     const { commands, probe } = commandTable();
     this.commands = commands;
@@ -326,7 +327,7 @@ export class RespServer implements ConnectionHost {
   }
 
   #connect(socket: Socket, writer: ReplyWriter): RespConnection {
-    const connection = new RespConnection(this.#nextId++, socket, this, writer);
+    const connection = new RespConnection(this.shared.allClients.newId(), socket, this, writer);
     this.clients.set(connection.id, connection);
     this.stats.totalConnections++;
     this.#count();

@@ -27,7 +27,7 @@ export type ReplyMode = "on" | "off" | "skip-next" | "skip";
 
 /** One client, as session commands see it. */
 export interface Session extends Recipient {
-  /** Never reused while the server lives. */
+  /** Unique in the cluster. */
   readonly id: number;
   readonly server: ServerContext;
   /** host:port of the client, and of our end. */
@@ -58,7 +58,7 @@ export interface Session extends Recipient {
    * All of these carry the connection's positions, so that a sequential read also sees what preceded
    * `READONLY`.
    */
-  readonly callOptions: Readonly<Record<Consistency, CallOptions>>;
+  readonly callOptions: Readonly<Record<Consistency | "pipelined", CallOptions>>;
   /** For calls in quorum keyspaces; null: what the keyspace says. */
   quorum: { readonly r: number; readonly w: number } | null;
   /** The acknowledgement level of writes, where configurable; null means the keyspace's default. */
@@ -76,8 +76,6 @@ export interface Session extends Recipient {
   /** Null while CLIENT TRACKING is off. */
   tracker: Tracker | null;
 
-  /** Commands from now on start when all earlier ones are answered. */
-  awaitEarlierCommands(): void;
   /** RESET: clears login, transaction, watches, database, name, protocol, guarantees and redirects. */
   reset(): void;
   /** Sends what is owed, this command's reply included, and disconnects. Later commands are ignored. */
@@ -114,10 +112,7 @@ export interface ImmediateCommand extends SessionCommandBase {
   run(session: Session, args: Args): Reply;
 }
 
-/**
- * A command that is ordered with the session's other commands: as a read of its key if it has one, otherwise
- * as a barrier.
- */
+/** Starts when the session's earlier commands are answered, and holds up the later ones. */
 export interface OrderedCommand extends SessionCommandBase {
   readonly kind: "ordered";
   /** Position in `args` of the one key that it reads. */

@@ -8,6 +8,7 @@ import { TrackingTable } from "./tracking/table.ts";
 import { ExpiryCounts } from "./monitoring/expiry-counts.ts";
 import { UsageFigures } from "./monitoring/usage.ts";
 import { Monitors } from "./monitoring/monitors.ts";
+import { AllClients } from "./all-clients.ts";
 import { CursorTable } from "./cursors.ts";
 import { Failovers } from "./failovers.ts";
 import { HashSnapshots } from "./hash-snapshots.ts";
@@ -19,6 +20,7 @@ export class Shared {
   readonly options: RespOptions;
   readonly load: Load;
   readonly pause = new ClientPause();
+  readonly allClients: AllClients;
   readonly cursors: CursorTable;
   readonly hashSnapshots: HashSnapshots;
   readonly failovers: Failovers;
@@ -42,6 +44,7 @@ export class Shared {
     this.usage = new UsageFigures(node);
     this.expiryCounts = new ExpiryCounts(node);
     this.options = { ...DEFAULT_OPTIONS, ...options };
+    this.allClients = new AllClients(node);
     this.cursors = new CursorTable(node, this.options.maxCursors);
     this.hashSnapshots = new HashSnapshots(node);
     this.failovers = new Failovers(node, this.options);

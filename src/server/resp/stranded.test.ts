@@ -59,7 +59,7 @@ test("commands not yet started are refused at once when their client is being di
   onTestFinished(() => running.close());
   const client = await running.connect();
   node.held = [];
-  client.write("INCR a\r\nGET a\r\n".repeat(400));
+  client.write("INCR a\r\nDBSIZE\r\n".repeat(400));
   await expect.poll(() => running.server.stats.commands, { interval: 1 }).toBe(800);
   for (const connection of running.server.clients.values()) connection.dismiss("cut off");
   node.release();

@@ -12,19 +12,20 @@ interface Described {
   readonly arity: number;
   /** How it is called, for HELP; then what it does. */
   readonly help: readonly [usage: string, effect: string];
+  /** For administrators of the cluster only. */
+  readonly admin?: true;
 }
 
 /** Replies at once. `args` are those after the subcommand's name, here and below. */
 interface ImmediateSubcommand extends Described {
-  /** For administrators of the cluster only. */
-  readonly admin?: true;
   run(session: Session, args: Args): Reply;
   /** Takes the place of `run` for the arguments that it `takes`. In MULTI it runs after the commit. */
   readonly ordered?: { takes(args: Args): boolean; readonly start: OrderedCommand["run"] };
 }
 
 /** Asks shards or other nodes. It is dispatched as an `OrderedCommand`. */
-interface OrderedSubcommand extends Described, Pick<OrderedCommand, "everywhere" | "beforeCommit"> {
+interface OrderedSubcommand
+  extends Described, Pick<OrderedCommand, "everywhere" | "beforeCommit" | "afterCommit"> {
   readonly start: OrderedCommand["run"];
 }
 
@@ -64,7 +65,7 @@ export function container(
       ),
       ["help", HELP],
     ]),
-    admin: new Set([...immediate].flatMap(([name, { admin }]) => (admin === true ? [name] : []))),
+    admin: new Set([...all].flatMap(([name, { admin }]) => (admin === true ? [name] : []))),
     run(session, args) {
       const name = word(args[0]).toLowerCase();
       if (name === "help") return help(facts.name, all);
@@ -78,21 +79,17 @@ export function container(
 
 function asCommand(facts: ContainerFacts, subcommand: Subcommand): Command | null {
   if ("run" in subcommand) {
-    const { ordered, admin, arity, help } = subcommand;
+    const { ordered, run: _run, ...described } = subcommand;
     if (ordered === undefined) return null;
-    const command = asCommand(facts, {
-      arity,
-      help,
-      start: ordered.start,
-      ...(admin && { everywhere: "admin" }),
-    });
-    return { ...(command as OrderedCommand), afterCommit: true, takes: ordered.takes };
+    const command = asCommand(facts, { ...described, start: ordered.start, afterCommit: true });
+    return { ...(command as OrderedCommand), takes: ordered.takes };
   }
   if ("spec" in subcommand) {
     const { spec } = subcommand;
     return { kind: "data", name: facts.name, arity: spec.arity, spec, pairs: false };
   }
-  const { arity, everywhere, beforeCommit, start: run } = subcommand;
+  const { arity, admin, beforeCommit, afterCommit, start: run } = subcommand;
+  const everywhere = admin === true ? "admin" : subcommand.everywhere;
   // As a command of its own, it does not count the container's name.
   return {
     ...facts,
@@ -102,6 +99,7 @@ function asCommand(facts: ContainerFacts, subcommand: Subcommand): Command | nul
     run,
     ...(everywhere && { everywhere }),
     ...(beforeCommit && { beforeCommit }),
+    ...(afterCommit && { afterCommit }),
   };
 }
 

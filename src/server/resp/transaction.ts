@@ -9,7 +9,6 @@ import { runsAsScript } from "../../data/engine/state/scope.ts";
 import type { CallOptions, CatalogReader } from "../../node/api.ts";
 import { type DataCommand, fullName } from "./command-facts.ts";
 import type { Monitoring } from "./monitoring/monitoring.ts";
-import type { Access } from "./order.ts";
 import { forScripts, transactionOptions } from "./session/call-options.ts";
 import {
   type ImmediateCommand,
@@ -74,10 +73,16 @@ const isBefore = ({ command }: Queued): boolean =>
 const isBeside = ({ command }: Queued): boolean =>
   command.kind === "ordered" && command.besideCommit === true;
 
+/** All but those that decide whether the transaction's own reads are tracked. */
+const runsAfterCommit = ({ command, args }: Queued): boolean =>
+  command.kind === "immediate" && !["client|tracking", "client|caching"].includes(fullName(command, args));
+
 /** Runs those of these that are no part of the commit and have no answer yet. */
 function runOutside(session: Session, queued: readonly Queued[], done: () => void): void {
   let unanswered = 1;
   for (const each of queued) {
+    if (each.command.kind === "immediate" && each.answer === undefined)
+      each.answer = each.command.run(session, each.args);
     if (each.command.kind !== "ordered" || each.read !== undefined || each.answer !== undefined) continue;
     unanswered++;
     const answered = (reply: Reply): void => {
@@ -110,10 +115,12 @@ export class Transaction {
     this.bytes += bytes;
   }
 
-  /**
-   * Runs the commands that the endpoint handles itself when EXEC is read: in session order, but before it is
-   * known whether a watched key has changed.
-   */
+  /** Whether its commit may change the connection, as SELECT does. */
+  get changesSession(): boolean {
+    return this.#queued.some(runsAfterCommit);
+  }
+
+  /** Finds the replies that need neither the node nor the transaction's outcome, when EXEC is read. */
   settle(session: Session): void {
     for (const each of this.#queued) {
       const { command, args } = each;
@@ -121,7 +128,8 @@ export class Transaction {
         const read = command.asRead?.(session, args, each.database);
         if (read instanceof Failure) each.answer = read;
         else each.read = read;
-      } else if (command.kind !== "data") each.answer = command.run(session, args);
+      } else if (command.kind !== "data")
+        each.answer = runsAfterCommit(each) ? undefined : command.run(session, args);
       else if (command.spec.script !== undefined) each.answer = command.spec.validate?.(args) ?? undefined;
       else if (!namesKey(command, args)) each.answer = command.spec.validate?.(args) ?? NO_KEY;
     }
@@ -154,18 +162,12 @@ export class Transaction {
     return keys;
   }
 
-  access(watches: WatchedKeys): Access {
-    let reads = watches.names.size > 0;
-    let writes = watches.names.size > 0;
-    for (const { command, args } of this.#queued) {
-      if (command.kind === "ordered") return "barrier";
-      if (command.kind !== "data") continue;
-      if (runsAsScript(command.spec, args)) return "barrier";
-      if (command.spec.access === "read") reads = true;
-      else writes = true;
-    }
-    if (reads && writes) return "exclusive";
-    return reads ? "read" : "write";
+  /** Whether it takes more than its commit: the code of scripts is fetched before, and messages are sent after. */
+  get hasSteps(): boolean {
+    return this.#queued.some(
+      ({ command, args }) =>
+        command.kind === "ordered" || (command.kind === "data" && runsAsScript(command.spec, args)),
+    );
   }
 
   calls(): DatabaseCall[] {

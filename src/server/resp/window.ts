@@ -2,7 +2,7 @@
  * Limits a client's in-flight commands, so that their replies fit its share of memory: a thousand pipelined
  * GETs of a megabyte each are launched only as fast as the client reads the replies. A burst of slow commands
  * is launched only as fast as the shards answer, so that it waits here, where no timeout runs and no other
- * client waits behind it. Waiting commands keep their order.
+ * client waits behind it. They wait in `CommandOrder`.
  */
 
 /** The assumed reply size until one has been seen. */
@@ -38,9 +38,6 @@ export class Window {
   /** Set until all waiting commands are launched. */
   #isStalled = false;
   #typicalReply = FIRST_GUESS;
-  #waiting: Launch[] = [];
-  #head = 0;
-  #draining = false;
 
   constructor(maxBytes: number, unsent: () => number, load: Load) {
     this.#load = load;
@@ -48,12 +45,12 @@ export class Window {
     this.#unsent = unsent;
   }
 
-  launch(command: Launch): void {
-    if (this.#head === this.#waiting.length && this.#open()) this.#run(command);
-    else this.#waiting.push(command);
+  /** How many replies of the usual size fit in the client's share of memory. */
+  get room(): number {
+    return (this.#maxBytes - this.#unsent()) / this.#typicalReply;
   }
 
-  #run(command: Launch): void {
+  launch(command: Launch): void {
     command.position = ++this.#underWay;
     this.#load.underWay++;
     command.run();
@@ -72,23 +69,11 @@ export class Window {
     this.#load.underWay--;
     this.#maxCommands = Math.max(MIN_COMMANDS, position * Math.min(MAX_GROWTH, TARGET_MS / tookMs));
     this.#typicalReply = Math.max(replyBytes, this.#typicalReply * DECAY);
-    this.drain();
   }
 
-  /** Launches what fits by now. To be called when replies were sent. */
-  drain(): void {
-    if (this.#draining) return;
-    this.#draining = true;
-    while (this.#head < this.#waiting.length && this.#open()) this.#run(this.#waiting[this.#head++]!);
-    this.#draining = false;
-    if (this.#head === this.#waiting.length) {
-      if (this.#head > 0) this.#waiting = [];
-      this.#head = 0;
-      this.#isStalled = false;
-    } else if (this.#head > MIN_COMMANDS && this.#head * 2 > this.#waiting.length) {
-      this.#waiting = this.#waiting.slice(this.#head);
-      this.#head = 0;
-    }
+  /** No command waits any more. */
+  drained(): void {
+    this.#isStalled = false;
   }
 
   /** A launched command will never be answered. */
@@ -97,13 +82,7 @@ export class Window {
     this.#load.underWay--;
   }
 
-  /** Nothing that waits is ever launched. */
-  stop(): void {
-    this.#waiting = [];
-    this.#head = 0;
-  }
-
-  #open(): boolean {
+  get isOpen(): boolean {
     const unsent = this.#unsent();
     if (unsent >= this.#maxBytes) return false;
     // Always allow one command in flight, however large its reply.

@@ -73,7 +73,7 @@ const choices = {
       sloppy: z
         .boolean()
         .exactOptional()
-        .describe("Other nodes stand in for unreachable replicas. Default true."),
+        .describe("Other nodes stand in for unreachable replicas. Default false."),
     })
     .nullable()
     .exactOptional()

@@ -15,7 +15,9 @@ export const settingChange = z.strictObject({
 /** Checks the value, and converts text such as `2h`. */
 export function parseSetting(change: SettingChange): SettingChange | { readonly problem: string } {
   if (change.value === null) return change;
-  const parsed = optionOf(change.name).parse(change.value);
+  const option = optionOf(change.name);
+  // Only the numbers of a JavaScript program are known to be milliseconds.
+  const parsed = option.parse(option.info.unit === "ms" ? String(change.value) : change.value);
   return parsed.ok
     ? { ...change, value: parsed.value as SettingValue }
     : { problem: `${change.name}: ${parsed.problem}.` };

@@ -14,12 +14,14 @@ import { SEEN_ELSEWHERE } from "../../core/replication/seen.ts";
 import type { Failure } from "../../core/reply.ts";
 import { call } from "../../data/data.testkit.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
+import { MANY_VALUES, MAX_VALUES } from "../options/heap.ts";
 import { memoryLog, type RunningServer, startServer } from "../resp/client.testkit.ts";
 import { FakeNode } from "../resp/fake-node.testkit.ts";
 import { quickPasswords, makeUser } from "../security/security.testkit.ts";
 import { Security } from "../security/security.ts";
 import { Throttle } from "../security/throttle.ts";
 import { AttachedClient, type AttachedHost } from "./attached-client.ts";
+import { unanswered } from "./counted-operation.ts";
 
 const { log } = memoryLog();
 let node: FakeNode;
@@ -222,6 +224,28 @@ test("a malformed frame closes only the sender's connection", async () => {
   client.stream.send(Uint8Array.of(99, 1, 2));
   await expect.poll(() => client.closed).toBe(true);
   expect(running.server.stats.protocolErrors).toBe(1);
+});
+
+test("an administrative request of over 64 KiB is not parsed", async () => {
+  const client = await attach();
+  client.send({ type: "admin", id: 1, request: Array<string>(30_000).fill("") });
+  await expect.poll(() => client.closed).toBe(true);
+});
+
+test("a large request is refused while those of other clients fill the heap", async () => {
+  const [first, second] = [await attach(), await attach()];
+  const large = ["exists", ...Array<string>(MANY_VALUES).fill("a")] as const;
+  const elsewhere = MAX_VALUES - 2 * MANY_VALUES;
+  unanswered.values += elsewhere;
+  node.held = [];
+  first.command(1, node.groupOf("a"), ...large);
+  await expect.poll(() => node.held).toHaveLength(1);
+  second.command(1, node.groupOf("a"), "exists", "a");
+  second.command(2, node.groupOf("a"), ...large);
+  await expect.poll(() => replies(second)).toMatchObject([{ id: 2, reply: { code: "overloaded" } }]);
+  node.release();
+  await second.until(() => replies(second).length === 2);
+  expect((unanswered.values -= elsewhere)).toBe(0);
 });
 
 test("another protocol version is refused, and the connection stays in RESP", async () => {

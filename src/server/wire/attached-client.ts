@@ -22,11 +22,11 @@ import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { Logger } from "../../core/world.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
-import { decodeUncheckedOperation } from "../../data/shard/batch-codec.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { ForwardedRequest } from "../../node/network/peers/frames.ts";
 import { ChannelSession } from "../../node/requests/channel-session.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
+import { ARGUMENT_OVERHEAD, MANY_VALUES, MAX_VALUES } from "../options/heap.ts";
 import { parseAdminRequest } from "../schemas/admin.ts";
 import type { Access, Need } from "../security/access.ts";
 import { administer } from "../security/administer.ts";
@@ -34,6 +34,14 @@ import { mayHear } from "../security/channels.ts";
 import type { Security } from "../security/security.ts";
 import { UNDECIDED_ACCESS } from "../security/starting.ts";
 import type { Throttle } from "../security/throttle.ts";
+import {
+  decodeCounted,
+  NO_ROOM,
+  TOO_MANY_ARGUMENTS,
+  unanswered,
+  UNDECODED,
+  valuesOf,
+} from "./counted-operation.ts";
 import { runCall } from "./call.ts";
 import { RelayLinks } from "./relaying.ts";
 import { topologyOf } from "./topology.ts";
@@ -101,6 +109,7 @@ export class AttachedClient implements FrameStreamOwner {
   #keepalive: NodeJS.Timeout | undefined;
   #requests = 0;
   #requestBytes = 0;
+  #values = 0;
   #paused = false;
   #ending = false;
   /** The steps of all layouts when the client was last told of them unasked. */
@@ -180,7 +189,7 @@ export class AttachedClient implements FrameStreamOwner {
     this.#tellFirstTopology();
     let message: ClientMessage<Operation>;
     try {
-      message = decodeClientMessage(frame, decodeUncheckedOperation);
+      message = decodeClientMessage(frame, decodeCounted);
       if (message.type === "channels") this.#onChannels(message.body);
       else if (message.type === "relay")
         (this.#relay ??= this.#openRelay()).onMessage(message.link, message.body);
@@ -241,13 +250,25 @@ export class AttachedClient implements FrameStreamOwner {
   }
 
   #request(request: ForwardedRequest, bytes: number): void {
-    this.#begin(bytes);
     const { group, id, operation } = request;
+    const values = valuesOf(operation, bytes);
+    // Its own earlier requests do not count, since reading pauses for those.
+    const ofOthers = unanswered.values - this.#values;
+    const lacksRoom = Math.min(values, ofOthers) >= MANY_VALUES && ofOthers + values > MAX_VALUES;
+    if (lacksRoom || operation === UNDECODED)
+      return this.#send({
+        type: "reply",
+        id,
+        reply: lacksRoom ? NO_ROOM : TOO_MANY_ARGUMENTS,
+        seen: 0,
+        leader: null,
+      });
+    this.#begin(bytes, values);
     if (operation.kind === "transaction") this.#chargeBatch(operation.calls.length);
     runCall(this.#host.node, this.#who.access(), request, (reply, told) => {
       const seen = told || (this.#host.node.hasMovingSlots(group) ? SEEN_ELSEWHERE : 0);
       if (told === null) this.#tellMoves();
-      this.#finish(bytes);
+      this.#finish(bytes, values);
       const leader = nextToAsk(this.#host.node, group);
       const answer = encodeNodeMessage({ type: "reply", id, reply, seen, leader });
       if (answer.length <= MAX_FRAME_BYTES) this.#sendFrame(answer);
@@ -397,14 +418,18 @@ export class AttachedClient implements FrameStreamOwner {
     });
   }
 
-  #begin(bytes: number): void {
+  #begin(bytes: number, values = 0): void {
     this.#requests++;
     this.#requestBytes += bytes;
+    this.#values += values;
+    unanswered.values += values;
   }
 
-  #finish(bytes: number): void {
+  #finish(bytes: number, values = 0): void {
     this.#requests--;
     this.#requestBytes -= bytes;
+    this.#values -= values;
+    unanswered.values -= values;
   }
 
   #send(message: NodeMessage): void {
@@ -430,7 +455,7 @@ export class AttachedClient implements FrameStreamOwner {
       this.#stream.destroy();
       return;
     }
-    const bytes = this.#requestBytes + unsent;
+    const bytes = this.#requestBytes + this.#values * ARGUMENT_OVERHEAD + unsent;
     const isDelayed = this.#delayed.length > 0;
     if (!this.#paused) {
       if (isDelayed || this.#requests > maxPipelinedCommands || bytes > maxPipelinedBytes) {

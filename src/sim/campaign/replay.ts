@@ -20,7 +20,7 @@ export function describeReplay(options: SimulationOptions): string {
     const { r, w, sloppy } = options.quorum;
     if (r !== undefined) parts.push(`--r ${r}`);
     if (w !== undefined) parts.push(`--w ${w}`);
-    if (sloppy === false) parts.push("--strict");
+    if (sloppy === true) parts.push("--sloppy");
   }
   if (options.ack !== undefined) parts.push(`--ack ${options.ack}`);
   if (options.answer !== undefined) parts.push(`--answer ${options.answer}`);

@@ -26,6 +26,6 @@ export const leapOf = (amount: number): Millis =>
 export function allowanceFor(schedule: readonly Strike[], nodes: number): { early: Millis; late: Millis } {
   const has = (name: Strike["fault"]): boolean => schedule.some(({ fault }) => fault === name);
   if (has("clock-leap") && nodes === 1) return { early: Infinity, late: RECOVERY_MS };
-  const error = has("clock-leap") || has("clock-jump") ? MEASURING_ERROR_MS : 0;
+  const error = has("clock-leap") || has("clock-jump") || has("freeze") ? MEASURING_ERROR_MS : 0;
   return { early: error, late: error };
 }

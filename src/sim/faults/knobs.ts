@@ -84,9 +84,9 @@ export const KNOBS = {
     meaning: "groups offer sleep in place of heartbeats, as where a node leads hundreds",
     turn: () => ({ raft: { maxActiveGroups: 0 } }),
   },
-  "no-lease": {
-    meaning: "every linearizable read is confirmed by a round of heartbeats",
-    turn: () => ({ raft: { lease: false } }),
+  leases: {
+    meaning: "linearizable reads rely on leases instead of asking a majority",
+    turn: () => ({ raft: { lease: true } }),
   },
   "slow-disks": {
     meaning: "a sync takes tens of milliseconds: what is not durable yet is much",

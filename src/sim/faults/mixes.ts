@@ -86,7 +86,7 @@ export const MIXES = {
     knobs: false,
   },
   clocks: {
-    meaning: "clocks that jump, leap and drift, processes that stand still",
+    meaning: "clocks that jump, leap, drift and freeze, processes that stand still",
     faults: [...faultsOf("clock"), "pause", "isolate"],
     interval: 800,
     knobs: false,

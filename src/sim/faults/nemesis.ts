@@ -230,6 +230,18 @@ export class Nemesis {
         host.clock?.pause();
         fail(() => host.clock?.resume());
         return;
+      case "freeze": {
+        // Whoever chooses leases trusts the clocks.
+        if (!mayFail || this.#cluster.usesLeases) return;
+        const clock = host.clock!;
+        const thaw = clock.freeze();
+        this.#network.cutOff([host.name], lasts + amount);
+        fail(() => {
+          const lost = thaw();
+          scheduler.after(amount, () => clock.jumpWall(lost));
+        });
+        return;
+      }
       case "wipe":
         if (!mayFail || !this.admitDiskLoss()) return;
         host.wipe();

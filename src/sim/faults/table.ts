@@ -345,6 +345,12 @@ export const FAULTS = {
     lasts: { from: 1000, to: 10_000 },
     amount: { from: -0.045, to: 0.045, unit: "of its rate" },
   },
+  freeze: {
+    area: "clock",
+    meaning: "a machine stands still with both its clocks, and hears of the others a moment after it wakes",
+    lasts: { from: 500, to: 3000 },
+    amount: { from: 20, to: 250, unit: "milliseconds until it is connected and its wall clock is right" },
+  },
   // Membership
   "move-leaders": {
     area: "cluster",

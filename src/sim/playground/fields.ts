@@ -63,6 +63,7 @@ export const SETUP_FIELDS: Readonly<Record<keyof Setup, Field>> = {
     expected: `at most ${LIMITS.channels} names`,
     accepts: (value) => Array.isArray(value) && value.length <= LIMITS.channels && value.every(name.accepts),
   }),
+  leases: flag,
 };
 
 export const ACTION_FIELDS: {

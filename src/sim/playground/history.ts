@@ -21,6 +21,8 @@ export interface Setup {
   /** Default: 1. */
   readonly shards?: number;
   readonly placement?: "spread" | "ring" | "rendezvous";
+  /** The option `raft.lease`. */
+  readonly leases?: boolean;
   /** For `quorum`. */
   readonly r?: number;
   readonly w?: number;

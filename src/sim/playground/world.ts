@@ -61,6 +61,7 @@ export class World {
       network: { delayMin: slowest, delayMax: slowest },
       raft: {
         electionTimeoutMax: DEFAULT_TIMINGS.electionTimeoutMin + electionSpread,
+        lease: setup.leases ?? DEFAULT_TIMINGS.lease,
         ...(shards <= SHARDS_AWAKE && { sleepAfter: 3_600_000 }),
       },
       placement: { leadersFollowWrites: false },

@@ -6,11 +6,8 @@ import { check, testedWorkloads, optionsFor, expectDeterministic } from "./seede
 
 const KINDS = {
   gossip: { replication: "gossip" },
-  "a sloppy quorum": { replication: "quorum" },
-  "a strict quorum whose reads see every acknowledged write": {
-    replication: "quorum",
-    quorum: { r: 2, w: 2, sloppy: false },
-  },
+  "a sloppy quorum": { replication: "quorum", quorum: { sloppy: true } },
+  "a strict quorum whose reads see every acknowledged write": { replication: "quorum" },
 } as const satisfies Record<string, Partial<SimulationOptions>>;
 
 const options = optionsFor("gossip");
@@ -24,7 +21,9 @@ describe.each(Object.entries(KINDS))("%s", (_, kind) => {
 });
 
 test("five nodes, two of which can take hinted writes", () =>
-  check(options(300, { replication: "quorum", workload: "merging-counters", nodes: 5, mix: "partitions" })));
+  check(
+    options(300, { ...KINDS["a sloppy quorum"], workload: "merging-counters", nodes: 5, mix: "partitions" }),
+  ));
 
 const REPLAYED = extent({ gate: [KINDS["a sloppy quorum"]], soak: Object.values(KINDS) });
 

@@ -12,8 +12,8 @@ const PROTOCOLS: readonly Partial<SimulationOptions>[] = [
   { replication: "active" },
   { replication: "paxos" },
   { replication: "gossip", workload: "merging-sets" },
-  { replication: "quorum", workload: "merging-counters", quorum: { sloppy: false } },
-  { replication: "quorum", workload: "merging-sets" },
+  { replication: "quorum", workload: "merging-counters" },
+  { replication: "quorum", workload: "merging-sets", quorum: { sloppy: true } },
 ];
 
 const strike = (at: number, fault: Strike["fault"], amount = 0): Strike => ({

@@ -4,7 +4,10 @@ import { Story } from "../stories.testkit.ts";
 
 test.each(["stand-in", "new holder"])("a %s that is still opening forwards requests", (role) => {
   const story = new Story({ nodes: 4, defaultShards: 1 });
-  story.admin("n1", { type: "keyspace-create", spec: { name: "q", replication: "quorum", shards: 1 } });
+  story.admin("n1", {
+    type: "keyspace-create",
+    spec: { name: "q", replication: "quorum", quorum: { sloppy: true }, shards: 1 },
+  });
   story.do("n1", "sadd q:set a", { quorum: 3 });
   const { group, replicas: holders } = story.host("n1").node!.keyspaces()[1]!.shardList[0]!;
   const { name, node } = story.cluster.hosts.find(

@@ -12,7 +12,10 @@ describe.each(Object.keys(MERGING_STORIES) as MergingStory[])("%s", (name) => {
 
 test("a fallback node acknowledges its first hinted write without a retry", () => {
   const story = new Story({ nodes: 5, defaultShards: 1 });
-  story.admin("n1", { type: "keyspace-create", spec: { name: "m", shards: 1, replication: "quorum" } });
+  story.admin("n1", {
+    type: "keyspace-create",
+    spec: { name: "m", shards: 1, replication: "quorum", quorum: { sloppy: true } },
+  });
   story.pass(3000);
   const [left, ...lost] = story.cluster.hosts.filter(({ node }) =>
     node!.status().replicas.some(({ keyspace }) => keyspace === "m"),

@@ -27,7 +27,7 @@ export const ACTIONS = {
   recover: { meaning: "all machines fail, and a new cluster is made from some of their disks" },
   rejoin: { meaning: "a node loses or discards its directory, or is removed, and returns as a new member" },
   join: { meaning: "nodes join and die at once, and return only seconds later" },
-  upgrade: { meaning: "the nodes restart one by one under a hold, as in an upgrade, and one goes back" },
+  upgrade: { meaning: "a held upgrade from the last release, in which one node goes back" },
   split: { meaning: "keyspaces get shards auto, and the cluster splits them by itself" },
 } as const;
 

@@ -7,6 +7,7 @@ import { DATABASES, keyspaceOfDatabase } from "../../core/keys/databases.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { isUnderWay } from "../../core/replication/migration.ts";
 import type { Reply } from "../../core/reply.ts";
+import { OLDEST_PEER_VERSION, PEER_VERSION } from "../../core/world.ts";
 import { internalCallOf } from "../../data/shard/internal-call.ts";
 import { type Catalog, DEFAULT_KEYSPACE, sameNodes } from "../../node/catalog/state.ts";
 import { checkedChoice } from "../checkers/checked-choice.ts";
@@ -281,20 +282,26 @@ export class SwarmOperator {
     return (await this.#bestInformed()).node!.keyspaces().find((each) => each.name === name);
   }
 
-  /** The last release has the same cluster version, so its upgrade is a series of restarts. */
   async #upgrade(): Promise<void> {
     const scene = this.#scene;
     const { hosts } = scene.cluster;
     const from = scene.now;
-    while (!(await this.#ask({ type: "upgrade-hold" })).ok) await sleep(RETRY_MS);
-    // The first node goes back, and forward again.
-    for (const host of [...hosts, hosts[0]!, hosts[0]!]) {
+    const restartWith = async (version: number, host: SimulatedHost): Promise<void> => {
       await until(() => !this.#faults.nemesis.isFaulty(host));
+      host.peerVersion = version;
       host.crash("process");
       host.start();
       await until(() => host.node?.ready === true || !hosts.includes(host));
-    }
+    };
+    const isFinalAt = ({ node }: SimulatedHost): boolean => node?.clusterVersion === PEER_VERSION;
+    while (!(await this.#ask({ type: "upgrade-hold" })).ok) await sleep(RETRY_MS);
+    for (const host of hosts) await restartWith(PEER_VERSION, host);
+    // The first node goes back, and forward again.
+    for (const version of [OLDEST_PEER_VERSION, PEER_VERSION]) await restartWith(version, hosts[0]!);
+    if (hosts.some(isFinalAt))
+      throw new Error("a node has the new cluster version while the upgrade is held");
     while (!(await this.#ask({ type: "upgrade-finish" })).ok) await sleep(RETRY_MS);
+    await until(() => hosts.every(isFinalAt));
     this.#isUpgraded = true;
     scene.done("upgrade", scene.keyspaces, from);
   }

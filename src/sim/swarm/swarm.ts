@@ -1,4 +1,5 @@
 /** Runs one swarm: features and an operator's actions together, under faults, and then the checkers. */
+import { OLDEST_PEER_VERSION } from "../../core/world.ts";
 import { FAULT_KINDS } from "../application/fault-kinds.ts";
 import { ApplicationFaults } from "../application/faults.ts";
 import { withVirtualGlobals } from "../application/globals.ts";
@@ -104,6 +105,7 @@ class Swarm {
       nodes,
       realLink,
     });
+    if (swarm.includes("upgrade")) for (const host of cluster.hosts) host.peerVersion = OLDEST_PEER_VERSION;
     this.#scene = new SwarmContext(cluster, options);
     this.#faults = new MachineFaults(this.#scene);
     this.#operator = new SwarmOperator(this.#scene, this.#faults, backupsOf(this.#scene));

@@ -225,7 +225,7 @@ export class SimulatedClientTransport implements ClientTransport {
     const [toNode, toClient] = [this.#inOrder(connection), this.#inOrder(connection)];
     let open = true;
     const tell = (task: () => void): void => toClient(() => this.#deliver(() => (open ? task() : undefined)));
-    if (!node || !clock) {
+    if (!node || !clock || (connection.state === "opening" && !this.#isReachable(connection.name))) {
       tell(() => listener.onEnd("unreachable", ""));
       return;
     }

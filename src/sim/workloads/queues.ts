@@ -4,7 +4,7 @@
  * ended (it stalled), or never (it died).
  */
 import type { Call } from "../../api/types/call.ts";
-import { JOB_STATES, MAX_JOBS_PER_COMMAND, MAX_COUNT } from "../../api/types/queue/limits.ts";
+import { JOB_STATES, MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import { jobOf, pageOf, takenOf } from "../../api/types/queue/replies.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
@@ -111,8 +111,8 @@ class JobQueue {
     const add = queueCalls.add([
       {
         data: binaryBytes(job),
-        // A dead letter would lose its place in a group.
-        ...(group === "" ? { attempts: 2 } : { group, attempts: MAX_COUNT }),
+        group: group || undefined,
+        attempts: 2,
         priority: pick(random, [0, 0, 5]),
         delay: pick(random, [0, 0, 0, 100]),
         backoff: 10,
@@ -190,13 +190,21 @@ export const replacedJobs: MakeWorkload = (prefix) => {
     calls,
     output: () => null,
   });
-  /** Its output is the data of the replaced jobs that it got. */
+  /** Its output is the data of the replaced jobs that it got, and of any that then ran beside another. */
   const take = (): PlannedOperation => ({
-    ...step("take", getCommand(newest), commandOf(key, queueCalls.take({ count: 3, lease: 100 }))),
+    ...step(
+      "take",
+      getCommand(newest),
+      commandOf(key, queueCalls.take({ count: 3, lease: 100 })),
+      commandOf(key, queueCalls.list("active")),
+    ),
     output(replies) {
       const { jobs } = takenOf(replies![1]!);
       receipts.push(...jobs.map(({ receipt }) => receipt));
-      return jobs.map(({ data }) => binaryString(data)).filter((data) => data !== textOf(replies![0]));
+      const overlaps = pageOf(openJobOf)(replies![2]!).jobs.length > 1;
+      return jobs
+        .map(({ data }) => binaryString(data))
+        .filter((data) => overlaps || data !== textOf(replies![0]));
     },
   });
   return {
@@ -228,7 +236,12 @@ export const replacedJobs: MakeWorkload = (prefix) => {
     verdicts(operations) {
       const stale = operations.find(({ output }) => Array.isArray(output) && output.length > 0);
       if (stale === undefined) return [ACCEPTED];
-      return [refusedFor("jobs: an attempt has started with data that was replaced", [stale])];
+      return [
+        refusedFor(
+          "jobs: an attempt has started with data that was replaced, or beside the job that it replaces",
+          [stale],
+        ),
+      ];
     },
   };
 };

@@ -12,6 +12,8 @@ export interface SimulatedTime {
 /** The gate through which all events reach a simulated process; `SimulatedClock` is one. */
 export interface ProcessGate {
   readonly paused: boolean;
+  /** When its last pause ended, if it has had one. */
+  readonly resumedAt?: Millis | undefined;
   /** Runs the task as that process: now, when it resumes, or never. */
   deliver(task: () => void): void;
 }
@@ -194,7 +196,7 @@ export class SimulatedConnection {
   }
 
   /**
-   * Times out the ends that have been silent too long. `reaches`: whether a heartbeat gets from one host to
+   * Times out the ends that have been silent too long. `reaches`: whether a heartbeat that one process sends gets to
    * the other.
    */
   watch(reaches: (from: SimulatedProcess, to: SimulatedProcess) => boolean): void {
@@ -211,9 +213,13 @@ export class SimulatedConnection {
   ): void {
     if (end.state !== "open") return;
     const now = this.#time.now();
-    const heard = other.state !== "closed" && reaches(other.owner.process, end.owner.process);
+    if (other.state !== "closed" && reaches(other.owner.process, end.owner.process)) {
+      // Between two pauses a process sends its overdue heartbeat, though no check may fall into that time.
+      const { paused, resumedAt = 0 } = other.owner.process.gate;
+      end.lastHeard = Math.max(end.lastHeard, paused ? resumedAt : now);
+    }
     // A process that is stopped does not count the time in which it could not listen.
-    if (heard || end.owner.process.gate.paused) end.lastHeard = now;
+    if (end.owner.process.gate.paused) end.lastHeard = now;
     if (now - end.lastHeard <= end.silenceLimit) return;
     this.close(side);
     end.owner.connectionLost(this, side, `nothing was heard for ${Math.round(now - end.lastHeard)} ms`);

@@ -294,6 +294,17 @@ describe.each(LINKS)("with %s, a host", (_name, realLink) => {
     expect(b.seen.events).toHaveLength(2);
   });
 
+  it("that runs only for moments between short pauses keeps its links", () => {
+    const { world, a, b } = three();
+    for (let round = 0; round < 40; round++) {
+      b.clock.pause();
+      world.run(200);
+      b.clock.resume();
+      world.run(20);
+    }
+    expect(a.seen.events).toHaveLength(2);
+  });
+
   it("fails the calls that it was about to answer", () => {
     const { world, a, b } = three();
     const outcomes: string[] = [];

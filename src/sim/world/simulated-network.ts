@@ -57,6 +57,10 @@ class HostProcess implements SimulatedProcess, ProcessGate {
     return this.#ownGate.paused;
   }
 
+  get resumedAt(): Millis | undefined {
+    return this.#ownGate.resumedAt;
+  }
+
   /** A process that was crashed here gets nothing more, whatever its own gate would say. */
   deliver(task: () => void): void {
     this.#ownGate.deliver(() => {
@@ -290,5 +294,5 @@ export class SimulatedNetwork implements SimulatedWire {
   }
 
   readonly #reaches = (from: SimulatedProcess, to: SimulatedProcess): boolean =>
-    from.alive && !from.gate.paused && !this.isBlocked(from.host, to.host);
+    from.alive && !this.isBlocked(from.host, to.host);
 }

@@ -12,6 +12,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/one slow node holds up/, "service while faults last"],
   [/health does not say so|health denies it|says that it is ready/, "truthful health"],
   [/^violated: not strictly serializable/, "strict serializability"],
+  [/^violated: order:/, "the order of each connection"],
   [/^violated: not conserved/, "conservation"],
   [/^transactions stay open/, "transactions that stay open"],
   [/^violated: jobs:/, "what becomes of jobs"],

@@ -410,6 +410,7 @@ export const SCENARIOS = {
     clients: 8,
     faults: [...PARTITIONS, ...CRASHES],
     lasts: 0.8,
+    cluster: { raft: { lease: true } },
   },
   "own-acks": {
     ...USUAL,
@@ -431,7 +432,7 @@ export const SCENARIOS = {
     duration: 8000,
     faults: [...PARTITIONS, "slow", "pause"],
     lasts: 0.8,
-    cluster: { network: { delayMin: 1, delayMax: 70 } },
+    cluster: { network: { delayMin: 1, delayMax: 70 }, raft: { lease: true } },
   },
   chains: {
     ...USUAL,
@@ -467,6 +468,7 @@ export const SCENARIOS = {
     faults: ["isolate", "isolate", "one-way", "pause"],
     interval: 250,
     lasts: 0.15,
+    cluster: { raft: { lease: true } },
   },
   "lost-writes": {
     ...USUAL,

@@ -43,7 +43,7 @@ import { runIdleOutage } from "./idle-outage.ts";
 import { COMPUTED_SCENARIOS } from "./computed-scenarios.ts";
 import { OWNER_SCENARIOS } from "./owner-scenarios.ts";
 import { PAGE_SCENARIOS } from "./page-scenarios.ts";
-import { runPipelines } from "./pipelines.ts";
+import { runPipelineOrder, runPipelines } from "./pipelines.ts";
 import type { SafeguardName } from "./safeguards.ts";
 import { runTwoLeaders, type TwoLeaders } from "./two-leaders.ts";
 
@@ -66,33 +66,52 @@ const JOINING = {
 } as const;
 
 const QUICK_LINKS = { delayMin: 0.5, delayMax: 8 };
+const LEASES = { ...OVERLAP, lease: true };
 
 /** Of one shard that has two leaders for a moment, in two-leaders.ts. */
 const TWO_LEADERS = {
   "cut-off-leader": {
     meaning: "the leader is cut off while others elect another",
     trouble: "isolate",
-    cluster: { network: QUICK_LINKS, raft: OVERLAP },
+    cluster: { network: QUICK_LINKS, raft: LEASES },
   },
   "cut-off-leader-without-lease": {
     meaning: "the leader is cut off while others elect another; there are no leases",
     trouble: "isolate",
-    cluster: { network: QUICK_LINKS, raft: { ...OVERLAP, lease: false } },
+    cluster: { network: QUICK_LINKS, raft: OVERLAP },
   },
   "cut-off-leader-far-away": {
     meaning: "links as slow as half a lease; the leader is cut off",
     trouble: "isolate",
-    cluster: { network: { delayMin: 50, delayMax: 65 }, raft: OVERLAP, node: { fixedTimes: true } },
+    cluster: { network: { delayMin: 50, delayMax: 65 }, raft: LEASES, node: { fixedTimes: true } },
   },
   "cut-off-primary": {
     meaning: "the primary is cut off while the controller appoints another",
     trouble: "isolate",
-    cluster: { network: QUICK_LINKS, node: { defaultKeyspace: { replication: "primary" } } },
+    cluster: {
+      network: QUICK_LINKS,
+      raft: { lease: true },
+      node: { defaultKeyspace: { replication: "primary" } },
+    },
   },
   "paused-leader": {
     meaning: "the leader stands still and is cut off while others elect another",
     trouble: "pause",
-    cluster: { network: QUICK_LINKS, raft: OVERLAP, requestTimeout: 2000 },
+    cluster: { network: QUICK_LINKS, raft: LEASES, requestTimeout: 2000 },
+  },
+  "frozen-leader": {
+    meaning: "the leader stands still with its clocks while others elect another",
+    trouble: "freeze",
+    cluster: { network: QUICK_LINKS, requestTimeout: 2000 },
+  },
+  "frozen-primary": {
+    meaning: "the primary stands still with its clocks while the controller appoints another",
+    trouble: "freeze",
+    cluster: {
+      network: QUICK_LINKS,
+      requestTimeout: 2000,
+      node: { defaultKeyspace: { replication: "primary" } },
+    },
   },
 } as const satisfies Record<string, TwoLeaders & { readonly meaning: string }>;
 
@@ -116,6 +135,7 @@ export type ScenarioName =
   | "idle-outage"
   | "members"
   | "pipelines"
+  | "pipeline-order"
   | keyof typeof FUZZERS;
 
 const FUZZERS = {
@@ -183,6 +203,7 @@ export function describeScenario(name: ScenarioName): string {
   if (name === "idle-outage") return "a shard without clients whose replicas are cut off from each other";
   if (name === "members")
     return "five nodes without clients, while one dies, a link is cut one way, and one stands still";
+  if (name === "pipeline-order") return "connections whose pipelines over two shards must fit into one order";
   if (name === "pipelines")
     return "clients that pipeline through the RESP endpoint of simulated nodes, on uneven links";
   const story = storyOf(name);
@@ -198,6 +219,7 @@ export async function runScenario(name: ScenarioName, seed: number): Promise<rea
   if (name === "joining") return (await runSimulation(swarmOfSeed(seed, JOINING))).problems;
   if (name === "idle-outage") return runIdleOutage(seed);
   if (name === "members") return runMembers(seed);
+  if (name === "pipeline-order") return runPipelineOrder(seed);
   if (name === "pipelines") return runPipelines(seed);
   if (isTwoLeaders(name)) return runTwoLeaders(TWO_LEADERS[name], seed);
   const story = storyOf(name);

@@ -16,8 +16,8 @@ import { readRegister, writeRegister } from "../../../src/sim/workloads/register
 import { textOf } from "../../../src/sim/operations/workload.ts";
 import { partitions } from "../../../src/sim/world/network-faults.ts";
 
-/** isolate: nobody hears the leader, and it hears nobody. pause: it stands still as well. */
-export type Trouble = "isolate" | "pause";
+/** isolate: nobody hears the leader, and it hears nobody. pause: it stands still as well. freeze: so do its clocks. */
+export type Trouble = "isolate" | "pause" | "freeze";
 
 export interface TwoLeaders {
   readonly trouble: Trouble;
@@ -80,16 +80,15 @@ export function runTwoLeaders({ trouble, cluster: options }: TwoLeaders, seed: n
     leader = findLeader() ?? leader;
     scheduler.run(scheduler.now() + 100 * random.next());
     const lasts = 300 + 900 * random.next();
-    switch (trouble) {
-      case "isolate":
-        network.partition(partitions.isolate(names, leader.name));
-        break;
-      case "pause":
-        leader.clock?.pause();
-        network.partition(partitions.isolate(names, leader.name));
-        break;
-    }
+    const thaw = trouble === "freeze" ? leader.clock?.freeze() : undefined;
+    if (trouble === "pause") leader.clock?.pause();
+    network.partition(partitions.isolate(names, leader.name));
     scheduler.run(scheduler.now() + lasts);
+    if (thaw !== undefined) {
+      const lost = thaw();
+      scheduler.run(scheduler.now() + 10 * READ_EVERY_MS);
+      leader.clock?.jumpWall(lost);
+    }
     network.heal();
     leader.clock?.resume();
     scheduler.run(scheduler.now() + 200);

@@ -7,6 +7,9 @@ import { placed } from "../../../src/data/scripts/scripts.testkit.ts";
 import { JOB_KEYS, JOB_SCRIPTS } from "../costs/scripted-job.testkit.ts";
 
 const REDIS_TYPES = ["list", "zset", "set", "hash", "stream"];
+const ALL_TYPES = Object.keys(COMMANDS);
+/** Queues store other records from cluster version 13 on. */
+const UNCHANGED_TYPES = ALL_TYPES.filter((type) => type !== "queue");
 
 /** Its arguments are commands, each after its number of words, and last a way to end. */
 const RUN_ALL = `
@@ -67,31 +70,33 @@ function words(dice: Dice, types: readonly string[]): Words {
 
 function script(dice: Dice, most = 12, endsWell = false): CommandCall {
   const commands = Array.from({ length: 1 + dice.below(most) }, () =>
-    words(dice, endsWell && dice.below(9) === 0 ? Object.keys(COMMANDS) : REDIS_TYPES),
+    words(dice, endsWell && dice.below(9) === 0 ? UNCHANGED_TYPES : REDIS_TYPES),
   );
   const end = endsWell ? "" : dice.pick(["", "", "", "", "", "error", "limit"]);
   const args = commands.flatMap((command) => [command.length, ...command]);
   return placed(["eval", RUN_ALL, 0, ...args, end], { listsChanges: !endsWell && dice.below(9) === 0 });
 }
 
-function anyCall(dice: Dice): CommandCall {
+function anyCall(dice: Dice, types: readonly string[]): CommandCall {
   const way = dice.below(10);
   if (way < 4) return script(dice);
   if (way < 6) return placed(["eval", dice.pick(JOB_SCRIPTS), JOB_KEYS.length, ...JOB_KEYS, dice.name()]);
-  const [name, ...args] = words(dice, [...REDIS_TYPES, ...Object.keys(COMMANDS)]);
+  const [name, ...args] = words(dice, [...REDIS_TYPES, ...types]);
   return call(name, ...args);
 }
 
 /** Mostly scripts in a row, which share their open keys. */
 export const mostlyScripts = (dice: Dice): Operation =>
-  dice.below(8) === 0 ? anyOperation(dice) : { kind: "command", ...script(dice, 3, dice.below(9) > 0) };
+  dice.below(8) === 0
+    ? anyOperation(dice, UNCHANGED_TYPES)
+    : { kind: "command", ...script(dice, 3, dice.below(9) > 0) };
 
-export function anyOperation(dice: Dice): Operation {
+export function anyOperation(dice: Dice, types: readonly string[] = ALL_TYPES): Operation {
   const way = dice.below(400);
   if (way === 0) return { kind: "command", ...call(".flush") };
   if (way < 20) return { kind: "command", ...call(".expire") };
-  if (way > 70) return { kind: "command", ...anyCall(dice) };
-  const calls = Array.from({ length: 1 + dice.below(6) }, () => anyCall(dice));
+  if (way > 70) return { kind: "command", ...anyCall(dice, types) };
+  const calls = Array.from({ length: 1 + dice.below(6) }, () => anyCall(dice, types));
   const mode = dice.pick([{}, {}, { mode: "atomic" }, { mode: "rehearsal" }] as const);
   return { kind: "transaction", calls, watched: [], ...mode };
 }

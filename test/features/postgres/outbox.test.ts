@@ -5,6 +5,8 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { deferred } from "../../../src/client/calls/batcher.ts";
 import type { Destination } from "../../../src/client/postgres/delivery.ts";
+import { OutboxTables } from "../../../src/client/postgres/outbox-tables.ts";
+import { TableNames } from "../../../src/client/postgres/sql.ts";
 import { queue } from "../../../src/entries/client.ts";
 import { Fences, Inbox, Outbox, type RelayOptions } from "../../../src/entries/postgres.ts";
 import { extent } from "../../extent.ts";
@@ -164,7 +166,7 @@ describe.skipIf(lacksPostgres())("the outbox", () => {
     await expect.poll(waiting).toEqual([1, 2, 2, 3]);
   });
 
-  test("refused rows stay with their reasons, block nothing, and are relayed once fixed", async () => {
+  test("refused rows without a group stay with their reasons, block nothing, and are relayed once fixed", async () => {
     const { outbox, pool, open, column } = await given();
     const { strict } = await open({
       strict: queue({ schema: z.string({ error: "'no\0text" }), limits: { maxValueBytes: 1024 } }),
@@ -181,6 +183,165 @@ describe.skipIf(lacksPostgres())("the outbox", () => {
     expect(await outbox.stats()).toMatchObject([{ waiting: 0, refused: 3, lag: 0 }]);
     await pool.query(`UPDATE kvorum_outbox SET data = '"c"', error = NULL`);
     await expect.poll(waiting).toEqual(["a", "b", "c", "c", "c"]);
+  });
+
+  /** A queue that takes only positive numbers. */
+  async function picky(defaults = {}) {
+    const all = await given();
+    const schema = z.number().positive();
+    const jobs = (await all.open({ jobs: queue({ schema, defaults }) })).jobs.named(all.name);
+    /** `rows` selects data and group. */
+    const insert = (rows: string) =>
+      all.pool.query(
+        `INSERT INTO kvorum_outbox (queue, data, job_group) SELECT 'jobs:${all.name}', to_json(n), g FROM (${rows}) AS given (n, g)`,
+      );
+    const work = async (): Promise<number[]> => {
+      await emptied(all.outbox);
+      const { waiting, blocked } = await jobs.stats();
+      const done: number[] = [];
+      if (waiting > 0)
+        for await (const job of jobs.consume()) {
+          await job.ack();
+          if (done.push(job.data) === waiting + blocked) break;
+        }
+      return done;
+    };
+    return { ...all, jobs, insert, work };
+  }
+
+  test.each(["'a'", "NULL"])(
+    "a refused row of the group %s holds it alone until it is mended or deleted",
+    async (a) => {
+      const { outbox, pool, jobs, insert, work } = await picky({ group: "a" });
+      await insert(`VALUES (1, 'a'), (-2, ${a}), (3, ${a}), (-4, 'a'), (5, 'a'), (10, 'b')`);
+      const { relay, errors } = start(outbox, jobs);
+      expect((await work()).sort()).toEqual([1, 10]);
+      await relay.stop();
+      expect(errors).toHaveLength(1);
+      start(outbox, jobs);
+      start(outbox, jobs);
+      await insert(`VALUES (6, ${a}), (11, 'b')`);
+      await pool.query("UPDATE kvorum_outbox SET error = NULL WHERE error IS NOT NULL");
+      expect(await work()).toEqual([11]);
+      expect(await outbox.stats()).toMatchObject([{ waiting: 0, refused: 1, held: 4, lag: 0 }]);
+      expect(await outbox.metrics()).toMatch(
+        /^kvorum_outbox_refused_rows\{.*\} 1$.*^kvorum_outbox_held_rows\{.*\} 4$/ms,
+      );
+      await pool.query("UPDATE kvorum_outbox SET data = '2', error = NULL WHERE error IS NOT NULL");
+      expect(await work()).toEqual([2, 3]);
+      await pool.query("DELETE FROM kvorum_outbox WHERE error IS NOT NULL");
+      await insert(`VALUES (7, ${a})`);
+      expect(await work()).toEqual([5, 6, 7]);
+    },
+  );
+
+  test("a row that is held while its group's release is not committed yet is not forgotten", async () => {
+    const { outbox, jobs, session, insert, work } = await picky();
+    start(outbox, jobs);
+    await insert("VALUES (-1, 'a')");
+    await work();
+    const sql = await session();
+    await sql.query("BEGIN ISOLATION LEVEL REPEATABLE READ; DELETE FROM kvorum_outbox");
+    await insert("VALUES (2, 'a'), (3, 'b')");
+    expect(await work()).toEqual([3]);
+    await sql.query("COMMIT");
+    expect(await work()).toEqual([2]);
+  });
+
+  test("an administrator can delete a rejected row in the schema of another role", async () => {
+    const { outbox, session } = await picky();
+    const sql = await session();
+    await sql.query(
+      `BEGIN; CREATE ROLE app; CREATE SCHEMA AUTHORIZATION app; SET LOCAL ROLE app; SET LOCAL search_path = "$user"`,
+    );
+    await sql.query(outbox.ddl);
+    await sql.query(
+      "INSERT INTO kvorum_outbox (queue, data, job_group, error, held_in) VALUES ('jobs', '1', 'a', 'bad', 'a')",
+    );
+    await sql.query("RESET ROLE; DELETE FROM app.kvorum_outbox");
+    expect((await sql.query("SELECT job_group FROM app.kvorum_outbox_released")).rows).toEqual([
+      { job_group: "a" },
+    ]);
+    await sql.query("ROLLBACK");
+  });
+
+  test("held rows and groups cost a batch nothing, and racing relays release them in order", async () => {
+    const { outbox, pool, jobs, name, session, insert, column } = await picky();
+    const count = extent({ gate: 1200, soak: 20_000 });
+    await insert(`SELECT -n, n::text FROM generate_series(1, ${count / 2}) n`);
+    await insert(`SELECT n, '1' FROM generate_series(1, ${count}) n`);
+    const relays = range(2).map(() => start(outbox, jobs, { takeover: 1 }));
+    await expect
+      .poll(() => column("SELECT count(*)::int FROM kvorum_outbox WHERE held_in IS NULL"))
+      .toEqual([0]);
+    await Promise.all(relays.map(({ relay }) => relay.stop()));
+
+    await insert("VALUES (1, 'free')");
+    await pool.query("ANALYZE kvorum_outbox");
+    const sql = await session();
+    const fetched = `SELECT seq_tup_read + idx_tup_fetch AS rows FROM pg_stat_xact_user_tables WHERE relid = 'kvorum_outbox'::regclass`;
+    const tables = new OutboxTables(sql as unknown as Pool, new TableNames("kvorum_outbox", {}));
+    await sql.query("BEGIN");
+    const before = Number((await sql.query(fetched)).rows[0].rows);
+    await tables.claim(`jobs:${name}`, undefined);
+    expect(Number((await sql.query(fetched)).rows[0].rows) - before).toBeLessThan(10);
+    await sql.query("ROLLBACK");
+
+    const order = await column(
+      "SELECT id::text FROM kvorum_outbox WHERE job_group = '1' AND error IS NULL ORDER BY seq",
+    );
+    await pool.query("DELETE FROM kvorum_outbox WHERE error IS NOT NULL OR job_group = 'free'");
+    const enqueued: string[] = [];
+    for (const _ of range(2))
+      start(outbox, jobs, { onEnqueued: (ids) => void enqueued.push(...ids), takeover: 1 });
+    await expect.poll(() => column("SELECT count(*)::int FROM kvorum_outbox_released")).toEqual([0]);
+    expect(enqueued).toEqual(order);
+  });
+
+  test("tables of release 1.4 are completed, and the rows that it has refused hold their groups", async () => {
+    const { outbox, pool, jobs, insert, work } = await picky();
+    await pool.query(`DROP TABLE kvorum_outbox_released; DROP FUNCTION kvorum_outbox_release CASCADE;
+      ALTER TABLE kvorum_outbox DROP held_in; CREATE INDEX kvorum_outbox_waiting ON kvorum_outbox (queue_key, seq) WHERE error IS NULL`);
+    await insert("VALUES (-1, 'a'), (2, 'a'), (-3, 'a'), (4, 'a')");
+    await pool.query("UPDATE kvorum_outbox SET error = 'no' WHERE data::text = '-1'");
+    const { errors } = start(outbox, jobs);
+    await expect.poll(() => errors.join()).toContain("outbox.setUp()");
+    await Promise.all(range(4).map(() => outbox.setUp()));
+    await pool.query(outbox.ddl);
+    expect(await work()).toEqual([]);
+    expect(await outbox.stats()).toMatchObject([{ refused: 1, held: 3 }]);
+    await pool.query("DELETE FROM kvorum_outbox WHERE error IS NOT NULL");
+    expect(await work()).toEqual([2]);
+  });
+
+  test.each([undefined, "a"])(
+    "a row that release 1.4 refuses beside a running relay holds its group, by default %s",
+    async (group) => {
+      const { outbox, pool, jobs, name, insert, work } = await picky({ group });
+      start(outbox, jobs);
+      await insert("VALUES (1, 'a')");
+      expect(await work()).toEqual([1]);
+      await pool.query(
+        "INSERT INTO kvorum_outbox (queue, data, job_group, error) VALUES ($1, '2', $2, 'no'), ($1, '-1', NULL, 'no')",
+        [`jobs:${name}`, group === undefined ? "a" : null],
+      );
+      await insert("VALUES (3, 'a'), (10, 'b')");
+      expect(await work()).toEqual([10]);
+      await pool.query("UPDATE kvorum_outbox SET error = NULL WHERE error IS NOT NULL");
+      expect(await work()).toEqual(group === undefined ? [2, 3] : [2]);
+    },
+  );
+
+  test("a time in seconds is refused, and such a row does not fail its batch", async () => {
+    const { outbox, pool, jobs, name, session, insert, work } = await picky();
+    await expect(outbox.enqueue(await session(), jobs, 1, { at: 1.8e9 })).rejects.toThrow("not seconds");
+    await pool.query("INSERT INTO kvorum_outbox (queue, data, run_at) VALUES ($1, '1', '1970-01-21')", [
+      `jobs:${name}`,
+    ]);
+    await insert("VALUES (2, NULL)");
+    const { errors } = start(outbox, jobs);
+    expect(await work()).toEqual([2]);
+    await expect.poll(() => errors.join()).toContain("not seconds");
   });
 
   test("a relay with a laxer schema does not delete what its dead predecessor has refused", async () => {

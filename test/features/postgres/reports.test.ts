@@ -51,7 +51,7 @@ const AUDIT = `
 function compile(folder: string, url: string) {
   const start = shared
     .replace("kvorum://localhost:7410", url)
-    .replace("maxBackoff: 60_000", "maxBackoff: 20")
+    .replace("queue<Change>()", "queue<Change>({ defaults: { backoff: 20, maxBackoff: 20 } })")
     .replace("class Restaurant {", `$&${METHODS}`);
   const serve = "await db.restaurants.serve({ ttl: 2000, suspectAfter: 500 });";
   const sources = {
@@ -96,8 +96,9 @@ describe.skipIf(lacksPostgres())("a report in PostgreSQL", () => {
       const expected: string[] = [];
       for await (const name of db.restaurants.list()) expected.push(...(await at(name).lines()));
       await until(async () => {
-        const { waiting, delayed, blocked, active } = await db.changes.stats();
-        return waiting + delayed + blocked + active === 0;
+        await db.changes.retryAll();
+        const { waiting, delayed, blocked, active, dead } = await db.changes.stats();
+        return waiting + delayed + blocked + active + dead === 0;
       }, "the workers to catch up");
       const lines = "SELECT concat_ws(' ', restaurant, id, status, cents) FROM order_report";
       await expect.poll(async () => (await column(lines)).sort()).toEqual(expected.sort());
@@ -137,17 +138,24 @@ describe.skipIf(lacksPostgres())("a report in PostgreSQL", () => {
     });
     await expectEqualCopy();
 
-    // A job fails more often than a queue allows by default. It holds up its own restaurant alone.
+    // A job uses up its attempts. It holds up its own restaurant alone.
     await pool.query("INSERT INTO rejected VALUES ('a')");
-    const { failed } = (await db.changes.stats()).totals;
     for (const name of ["a", "a", "other"]) await at(name).raise(["hot"]);
-    await until(async () => (await db.changes.stats()).totals.failed > failed + 12, "failed attempts");
+    await until(async () => (await db.changes.stats()).heldGroups === 1, "a held group");
     await expect.poll(() => reported("other")).toEqual([1]);
     await pool.query("DELETE FROM rejected");
     await expectEqualCopy();
     const steps =
       "SELECT cents - lag(cents) OVER (PARTITION BY restaurant, id ORDER BY seq) AS step FROM history";
     expect(await column(`SELECT DISTINCT step FROM (${steps}) steps WHERE step IS NOT NULL`)).toEqual([1]);
+
+    // Keys that PostgreSQL cannot store as they are stay apart.
+    const odd = ["\0", "\\u0000", "\\"];
+    const oddIds = () => column(`SELECT id FROM order_report WHERE restaurant = 'odd' ORDER BY length(id)`);
+    await at("odd").raise(odd);
+    await expect.poll(oddIds).toEqual(["\\\\", "\\u0000", "\\\\u0000"]);
+    for (const id of odd) await at("odd").remove(id);
+    await expect.poll(oddIds).toEqual([]);
 
     // A restaurant is erased, and at once has a new row under an old key.
     await at("a").remove("order0");

@@ -87,7 +87,7 @@ test("the typed client", async () => {
 
   const order = { item: "milk", count: 10 };
   await db.jobs.schedule("morning", order, { cron: "30 6 * * mon-fri", timeZone: "Europe/Berlin" });
-  await db.jobs.schedule("hourly", order, { every: 3_600_000, group: "milk" });
+  await db.jobs.schedule("hourly", order, { every: 3_600_000 });
   expect(await db.jobs.unschedule("hourly")).toBe(true);
   const [morning] = await db.jobs.schedules();
   expect(new Date(morning!.nextAt).toLocaleTimeString("de", { timeZone: "Europe/Berlin" })).toBe("06:30:00");

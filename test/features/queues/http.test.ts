@@ -89,13 +89,14 @@ test("one page finds the queues behind thousands of other keys", async () => {
 
 test.each([
   ["jobs", { data: { to: "ada" } }, "expected text"],
-  ["jobs", { data: "", delay: "soon" }, "such as 30s"],
+  ["jobs", { data: "", delay: "soon" }, "such as 1500ms"],
   ["jobs", { data: "", at: "2030-01-01T08:00:00" }, "with its zone"],
   ["jobs", { data: "", id: "\ud800" }, "surrogate"],
   ["jobs", { data: "", group: "g".repeat(257) }, "256 bytes"],
-  ["take", { lease: 30 }, "means milliseconds"],
+  ["take", { lease: 30 }, "30s or 30ms"],
+  ["limit", { rate: { max: 5, per: 60 } }, "60s or 60ms"],
   ["ack", { receipt: "@1" }, "not a receipt"],
-  ["fail", { receipt: "1-1", dead: true, delay: 5 }, "exclude"],
+  ["fail", { receipt: "1-1", dead: true, delay: "5s" }, "exclude"],
   ["retry", { ids: [] }, "ids"],
   ["drain", { states: [] }, "states"],
   ["drain", { state: "dead" }, "state"],

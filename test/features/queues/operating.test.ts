@@ -1,5 +1,6 @@
 /** `kvorum queue` and the metrics of queues. The tests build on each other. */
 import { expect, test } from "vitest";
+import { queueProblems } from "../../../src/cli/admin/doctor/queue-checks.ts";
 import { failureReply } from "../../../src/data/engine/failures.ts";
 import { QUEUES, survey } from "../../../src/server/http/metrics/survey.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
@@ -81,6 +82,32 @@ test("drain needs --yes and the role, and leaves active jobs", async () => {
   expect(await cli("drain jobs --yes", "reader")).toMatchObject(failed(1, "lacks the role"));
   expect(await json("drain jobs --yes")).toMatchObject({ deleted: 2501, left: 0 });
   expect(await ask("GET default")).toMatchObject({ waiting: 0, active: 1 });
+});
+
+test("a held group and the longest attempt show, and remove lets the group go on", async () => {
+  for (const id of ["paid", "refunded"]) await ask("POST default/jobs", { data: "", id, group: "order" });
+  const { receipt } = (await ask("POST default/take", { lease: "1h" })).jobs[0]!;
+  await ask("POST default/fail", { receipt, error: "down", dead: true });
+  expect((await cli("ls jobs")).out).toMatch(/RUNNING.*\njobs:default .*1 group held/);
+  expect((await cli("peek jobs")).out).toMatch(/order \(held\).*hold 1 group.*has been running longest/s);
+  expect(await cli("drain jobs --state dead")).toMatchObject({
+    err: expect.stringContaining("1 held group"),
+  });
+  await expect
+    .poll(async () => {
+      const page = (await scrape("monitor")).replace(
+        /(oldest_active_age_seconds\S*"jobs:default"\}) .*/,
+        "$1 901",
+      );
+      return [...queueProblems(page)].map(({ code, text }) => [code, text.includes("jobs:default")]);
+    })
+    .toEqual([
+      ["group-held", true],
+      ["job-hangs", true],
+    ]);
+  expect(await cli("remove jobs nobody")).toMatchObject({ code: 1 });
+  expect((await cli("remove jobs paid")).out).toContain("its group goes on");
+  expect((await ask("POST default/take")).jobs).toMatchObject([{ id: "refunded" }]);
 });
 
 test("a queue named like a keyspace takes precedence over the keyspace shorthand", async () => {

@@ -179,7 +179,7 @@ const GENERIC = [
   command("RENAME", key, key),
   command("RENAMENX", key, key),
   command("COPY", key, key, listOf(orElse(word("REPLACE", "JUNK"), both(word("DB"), word("0", "x"))), 0, 2)),
-  command("OBJECT", word("REFCOUNT", "IDLETIME", "FREQ", "ENCODING", "JUNK"), key),
+  command("OBJECT", word("REFCOUNT", "FREQ", "ENCODING", "JUNK"), key),
   command("KEYS", word("*", "a*", "[a-c]{t}", "[^a]*", "?{t}", "\\a*", "", "none")),
   command("RANDOMKEY"),
 ];

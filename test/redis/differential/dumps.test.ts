@@ -190,7 +190,11 @@ test.each([
   ["Bad data format", "\x05\x01\x01a\0\0\0\0\0\0\xf8\x7f"],
   ["Bad data format", "\0\xc3\x02\x03\x20\0"],
   ["Kvorum cannot restore more than 50331648 bytes", "\0\xc3\x01\x80\xff\xff\xff\xff\0"],
-  ["Kvorum cannot restore more than 1000000 elements", `\x01\x80\xff\xff\xff\xff${"\0".repeat(1_000_001)}`],
+  [
+    "the collection is too large to be read at once; use SSCAN or HSCAN. A write or a transaction stores at most 250000 " +
+      "elements, or removes 500000; fewer if they are long.",
+    `\x01\x80\xff\xff\xff\xff${"\0".repeat(1_000_001)}`,
+  ],
   ["Kvorum cannot restore a value of a module", "\x07\0"],
 ])("refusal %#: %s", (message, body) => {
   expect(new Shard().run("restore", "k", 0, binaryBytes(sealed(body)))).toEqual({ error: `ERR ${message}` });

@@ -132,6 +132,10 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
     [`kvorum_queue_jobs{${QUEUE},state="dead"}`, 1, 0],
     [`kvorum_queue_jobs{${QUEUE},state="waiting"}`, 5],
   ],
+  ["GroupHeld", [`kvorum_queue_held_groups{${QUEUE}}`, 1, "0 1 0+0x30"]],
+  ["JobHangs", [`kvorum_queue_oldest_active_age_seconds{${QUEUE}}`, "0+60x30", "0+60x15 0+60x15"]],
+  ["OutboxStalled", ['kvorum_outbox_lag_seconds{table="a",queue="jobs:a"}', "0+60x30", 200]],
+  ["OutboxRefusesRows", ['kvorum_outbox_refused_rows{table="a",queue="jobs:a"}', 1, 0]],
 ];
 
 function scraped(series: string): string {

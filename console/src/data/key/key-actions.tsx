@@ -33,7 +33,7 @@ export function KeyActions({
       <OpenButton
         small
         need={need}
-        onPress={() => setExpiry(ttl === null ? "" : String(Math.ceil(ttl / 1000)))}
+        onPress={() => setExpiry(ttl === null ? "" : `${Math.ceil(ttl / 1000)}s`)}
       >
         Expiry
       </OpenButton>

@@ -22,8 +22,8 @@ export function NewKey({ keyspaces, onClose }: NewKeyProps): ReactNode {
   const { keyspace, q } = placeOf(name, place.keyspace, keyspaces);
   const target = { keyspace, key: parseName(q) };
   const write = async (): Promise<void> => {
-    const milliseconds = parseTtl(ttl);
-    await edit(target, changeOf(type, form), milliseconds === null ? {} : { ttl: milliseconds });
+    const lifetime = parseTtl(ttl);
+    await edit(target, changeOf(type, form), lifetime === null ? {} : { ttl: lifetime });
     navigate(dataHref({ ...place, ...target }));
   };
   const choose = (chosen: EditedType): void => {

@@ -59,15 +59,16 @@ test("a search is a prefix or a pattern", () => {
 });
 
 test("times to live", () => {
-  expect(["60", "1H 30m", "1.5 days", " ", "-1"].map(parseTtl)).toEqual([
-    60_000,
-    5_400_000,
-    129_600_000,
+  expect(["60s", "1H 30m", "1.5 days", " ", "-1"].map(parseTtl)).toEqual([
+    "60000ms",
+    "5400000ms",
+    "129600000ms",
     null,
     null,
   ]);
-  for (const wrong of ["0", "1 month", "1,5h", "-5", "1h 30"])
+  for (const wrong of ["0", "1 month", "-5", "1h 30"])
     expect(() => parseTtl(wrong)).toThrow("no time to live");
+  expect(() => parseTtl("60")).toThrow("60s or 60ms");
 });
 
 test("lines of JSON know where their blocks end, at any depth", () => {

@@ -66,6 +66,7 @@ export function SetupForm({ setup }: { readonly setup: Setup }): ReactNode {
             {option("replicas", "Replicas", upTo(nodes))}
             {option("shards", "Shards", [2, 4, 8])}
             {option("latency", "Latency, ms", [2, 5, 20, 40])}
+            {promises.ordered && option("leases", "Reads by lease", [true, false])}
             {promises.acks && option("ack", "Wait for", ACKS)}
             {promises.frontEnds && option("answer", "Answer", ANSWERS)}
             {promises.frontEnds && option("order", "Order", ORDERINGS)}

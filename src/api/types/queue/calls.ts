@@ -25,7 +25,7 @@ export const DEFAULT_QUEUE = "default";
 export interface JobSettings {
   /** From -100 to 100; higher ones start first. Default 0. */
   readonly priority?: number | undefined;
-  /** The jobs of a group run one at a time, in the order in which they were added, retries included. */
+  /** The jobs of a group run one at a time, in the order in which they were added. A dead one holds up the rest. */
   readonly group?: string | undefined;
   /** After so many attempts that failed or lost their lease, the job is a dead letter. Default 10. */
   readonly attempts?: number | undefined;

@@ -29,6 +29,8 @@ export const MAX_DURATION_MS = 3650 * 86_400_000;
 export const MAX_LEASE_MS = 86_400_000;
 /** The year 2200, which leaves room for the priority in a rank. */
 export const LATEST_TIME = 7_258_118_400_000;
+/** A time from 1970 to 1973 is Unix seconds by mistake. 0 means "at once". */
+export const isInSeconds = (time: number): boolean => time > 0 && time <= 1e11;
 /** Upper bound for attempts and for a queue's configured limits. */
 export const MAX_COUNT = 1_000_000;
 

@@ -5,19 +5,23 @@ import { type ChildState, JOB_STATES, type JobState, type Total, TOTALS } from "
 
 const decoder = /* @__PURE__ */ new TextDecoder("utf-8", { ignoreBOM: true });
 
-function text(reply: Reply): string {
+function text(reply: Reply | undefined): string {
   const bytes = reply as Uint8Array;
   // For a few letters the decoder costs several times as much.
   return bytes.every((byte) => byte < 0x80) ? binaryString(bytes) : decoder.decode(bytes);
 }
 
-const textOrNull = (reply: Reply): string | null => (reply === null ? null : text(reply));
+const textOrNull = (reply: Reply = null): string | null => (reply === null ? null : text(reply));
 const items = (reply: Reply): readonly Reply[] => reply as readonly Reply[];
 
-function fieldsOf(reply: Reply): (name: string) => Reply {
-  const fields = new Map((reply as MapReply).pairs.map(([name, value]) => [text(name), value]));
-  return (name) => fields.get(name) ?? null;
-}
+/** `added-at` becomes `addedAt`. */
+const fieldsOf = (reply: Reply): Readonly<Record<string, Reply>> =>
+  Object.fromEntries(
+    (reply as MapReply).pairs.map(([name, value]) => [
+      text(name).replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()),
+      value,
+    ]),
+  );
 
 export interface Enqueued {
   readonly id: string;
@@ -29,7 +33,7 @@ export function enqueuedOf(reply: Reply): Enqueued[] {
   const flat = items(reply);
   const all: Enqueued[] = [];
   for (let at = 0; at < flat.length; at += 2)
-    all.push({ id: text(flat[at]!), outcome: (flat[at + 1] as Status).text as Enqueued["outcome"] });
+    all.push({ id: text(flat[at]), outcome: (flat[at + 1] as Status).text as Enqueued["outcome"] });
   return all;
 }
 
@@ -56,13 +60,13 @@ export function takenOf(reply: Reply): Taken {
   const [jobs, dueIn] = reply as readonly [readonly (readonly Reply[])[], number];
   return {
     jobs: jobs.map((job) => ({
-      id: text(job[0]!),
+      id: text(job[0]),
       receipt: binaryString(job[1] as Uint8Array),
       data: job[2] as Uint8Array,
       attempt: job[3] as number,
       attempts: job[4] as number,
       idempotencyKey: binaryString(job[5] as Uint8Array),
-      group: textOrNull(job[6]!),
+      group: textOrNull(job[6]),
       addedAt: job[7] as number,
     })),
     dueIn: dueIn < 0 ? null : dueIn,
@@ -83,39 +87,34 @@ export interface JobInfo<Data = Uint8Array, Result = Uint8Array, Progress = Uint
   readonly attempts: number;
   readonly priority: number;
   readonly group: string | null;
+  /** It is dead, and its group waits until it is retried, replaced or removed. */
+  readonly holdsGroup: boolean;
   /** The job that waits for it. */
   readonly parent: string | null;
   readonly children: number;
   readonly pendingChildren: number;
   readonly addedAt: number;
   readonly dueAt: number;
+  /** When its latest attempt began. */
+  readonly startedAt: number | null;
   readonly leaseEndsAt: number | null;
   readonly finishedAt: number | null;
   readonly idempotencyKey: string;
 }
 
 export function jobOf(reply: Reply): JobInfo {
-  const field = fieldsOf(reply);
+  const fields = fieldsOf(reply);
   return {
-    id: text(field("id")),
-    state: text(field("state")) as JobState,
-    data: field("data") as Uint8Array | null,
-    result: field("result") as Uint8Array | null,
-    error: textOrNull(field("error")),
-    progress: field("progress") as Uint8Array | null,
-    attempt: field("attempt") as number,
-    attempts: field("attempts") as number,
-    priority: field("priority") as number,
-    group: textOrNull(field("group")),
-    parent: textOrNull(field("parent")),
-    children: field("children") as number,
-    pendingChildren: field("pending-children") as number,
-    addedAt: field("added-at") as number,
-    dueAt: field("due-at") as number,
-    leaseEndsAt: field("lease-ends-at") as number | null,
-    finishedAt: field("finished-at") as number | null,
-    idempotencyKey: text(field("idempotency-key")),
-  };
+    ...fields,
+    id: text(fields["id"]),
+    state: text(fields["state"]),
+    error: textOrNull(fields["error"]),
+    group: textOrNull(fields["group"]),
+    holdsGroup: fields["holdsGroup"] === 1,
+    parent: textOrNull(fields["parent"]),
+    startedAt: fields["startedAt"] ?? null,
+    idempotencyKey: text(fields["idempotencyKey"]),
+  } as JobInfo;
 }
 
 export interface Child<Result = Uint8Array> {
@@ -127,13 +126,8 @@ export interface Child<Result = Uint8Array> {
 }
 
 export function childOf(reply: Reply): Child {
-  const field = fieldsOf(reply);
-  return {
-    id: text(field("id")),
-    state: text(field("state")) as ChildState,
-    result: field("result") as Uint8Array | null,
-    error: textOrNull(field("error")),
-  };
+  const { id, state, result, error } = fieldsOf(reply);
+  return { id: text(id), state: text(state), result, error: textOrNull(error) } as Child;
 }
 
 export interface JobPage<T> {
@@ -145,7 +139,7 @@ export interface JobPage<T> {
 export const pageOf =
   <T>(itemOf: (reply: Reply) => T) =>
   (reply: Reply): JobPage<T> => ({
-    cursor: textOrNull(items(reply)[0]!),
+    cursor: textOrNull(items(reply)[0]),
     jobs: items(items(reply)[1]!).map(itemOf),
   });
 
@@ -158,6 +152,11 @@ export interface Rate {
 export interface QueueStats extends Readonly<Record<JobState, number>> {
   /** Milliseconds for which the oldest waiting job has been due; 0 without one. */
   readonly oldestAge: number;
+  /** The job whose attempt has run longest, and for how many milliseconds. A handler that hangs shows here. */
+  readonly oldestActiveId: string | null;
+  readonly oldestActiveAge: number;
+  /** Groups that wait behind a dead letter. */
+  readonly heldGroups: number;
   readonly paused: boolean;
   readonly concurrency: number | null;
   readonly rate: Rate | null;
@@ -167,17 +166,17 @@ export interface QueueStats extends Readonly<Record<JobState, number>> {
 }
 
 export function statsOf(reply: Reply): QueueStats {
-  const number = fieldsOf(reply) as (name: string) => number;
-  const counts = <Name extends string>(names: readonly Name[], prefix: string): Record<Name, number> =>
-    Object.fromEntries(names.map((name) => [name, number(prefix + name)])) as Record<Name, number>;
+  const fields = fieldsOf(reply);
+  const number = (name: string): number => Number(fields[name] ?? 0);
+  const counts = <Name extends string>(names: readonly Name[], of = number): Record<Name, number> =>
+    Object.fromEntries(names.map((name) => [name, of(name)])) as Record<Name, number>;
   return {
-    ...counts(JOB_STATES, ""),
-    oldestAge: number("oldest-age"),
+    ...counts([...JOB_STATES, "oldestAge", "oldestActiveAge", "heldGroups", "schedules"]),
+    oldestActiveId: textOrNull(fields["oldestActiveId"]),
     paused: number("paused") === 1,
-    concurrency: number("concurrency") === 0 ? null : number("concurrency"),
+    concurrency: number("concurrency") || null,
     rate: number("rate") === 0 ? null : { max: number("rate"), per: number("per") },
-    schedules: number("schedules"),
-    totals: counts(TOTALS, "total-"),
+    totals: counts(TOTALS, (name) => number(`total${name[0]!.toUpperCase()}${name.slice(1)}`)),
   };
 }
 
@@ -192,12 +191,12 @@ export interface ScheduleInfo {
 export const schedulesOf = (reply: Reply): ScheduleInfo[] =>
   items(reply)
     .map(fieldsOf)
-    .map((field) => ({
-      name: text(field("name")),
-      cron: textOrNull(field("cron")),
-      timeZone: textOrNull(field("tz")),
-      every: field("every") as number | null,
-      nextAt: field("next-at") as number,
+    .map(({ name, cron, tz, every, nextAt }) => ({
+      name: text(name),
+      cron: textOrNull(cron),
+      timeZone: textOrNull(tz),
+      every: every as number | null,
+      nextAt: nextAt as number,
     }));
 
 /** The result of a command that does a bounded part of a task. */

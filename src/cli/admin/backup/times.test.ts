@@ -7,7 +7,7 @@ test.each([
   ["2026-03-05t14:00z", "2026-03-05T14:00Z"],
   [" 2026-03-05  14:03:19.123456+01 ", "2026-03-05T13:03:19.123Z"],
   ["2026-03-05 9:00:00,5 GMT-0530", "2026-03-05T14:30:00.500Z"],
-  ["2026-03-05 15:00", "2026-03-05T15:00"],
+  ["2026-03-05 15:00 local", "2026-03-05T15:00"],
   ["14:03:19 UTC", "2026-03-05T14:03:19Z"],
   ["12:10 AM utc+1", "2026-03-05T23:10Z"],
   ["Yesterday 2:03pm Europe/Berlin", "2026-03-05T13:03Z"],
@@ -21,6 +21,8 @@ test.each([
 test.each([
   ["2026-03-05", "lacks the time of day"],
   ["yesterday", "lacks the time of day"],
+  ["2026-03-05 15:00", "lacks a time zone"],
+  ["14:00 Etc/GMT+5", "time zone"],
   ["14:00 CST", "time zone"],
   ["14:00 Europe/Nowhere", "time zone"],
   ["2026-03-29 02:30 Europe/Berlin", "was skipped"],

@@ -3,6 +3,7 @@
  * accident.
  */
 import { parseDuration } from "../../../core/text/quantities.ts";
+import { zoneAmbiguity } from "../../../core/text/times.ts";
 import { timeText } from "../../../server/backup/repository/manifest.ts";
 import { usage } from "../../shared/failure.ts";
 
@@ -22,11 +23,10 @@ function offsetOf(text: string): number | null {
 }
 
 function zoneOf(name: string): Zone | null {
-  if (name === "") return (time) => -60_000 * new Date(time).getTimezoneOffset();
+  if (name === "local") return (time) => -60_000 * new Date(time).getTimezoneOffset();
   const offset = offsetOf(name);
   if (offset !== null) return () => offset;
-  // CST and IST each stand for three zones.
-  if (!name.includes("/")) return null;
+  if (zoneAmbiguity(name) !== null) return null;
   try {
     const format = new Intl.DateTimeFormat("en-US", { timeZone: name, timeZoneName: "longOffset" });
     return (time) => offsetOf(format.formatToParts(time).at(-1)!.value.toLowerCase()) ?? 0;
@@ -45,11 +45,11 @@ function midnightOf(day: string, zone: Zone, now: number): number {
   return midnight >= 0 && timeText(midnight).startsWith(day) ? midnight : Number.NaN;
 }
 
-/** Milliseconds since 1970. Without a zone it is local time, and without a date today. */
+/** Milliseconds since 1970. Without a date it is today. */
 export function timeOf(given: string, now: number): number {
   const refusal = (
     why = "is neither a time nor the id of a backup here",
-    advice = 'Write 14:03:19, "2026-03-05 15:00" (both local time), 2026-03-05T14:00Z or "2h ago".',
+    advice = 'Write "14:03:19 UTC", "2026-03-05 15:00 Europe/Berlin", 2026-03-05T14:00Z or "2h ago".',
   ) => usage(`--at: "${given}" ${why}`, advice);
   const text = given.trim().toLowerCase().replace(/\s+/g, " ");
   if (/^@?\d{10}(\.\d+)?$/.test(text)) return Math.floor(1000 * Number(text.replace("@", "")));
@@ -61,7 +61,7 @@ export function timeOf(given: string, now: number): number {
   if (day !== "" && day === text)
     throw refusal(
       "lacks the time of day",
-      `Write "${day} 00:00" for its start, or "${day} 23:59:59" for its end.`,
+      `Write "${day} 00:00 UTC" for its start, or "${day} 23:59:59 UTC" for its end.`,
     );
   const [, hours, minutes, seconds = "00", fraction = "", half, zoneName] =
     CLOCK.exec(text.slice(day.length)) ?? [];
@@ -79,6 +79,12 @@ export function timeOf(given: string, now: number): number {
   const offsets = [...new Set([zone(shown - DAY_MS), zone(shown + DAY_MS)])].filter(
     (offset) => zone(shown - offset) === offset,
   );
+  // A container or a server is seldom in the zone of the person who types.
+  if (zoneName === "")
+    throw refusal(
+      "lacks a time zone",
+      `Write "${given} UTC", or "${given} local" for the zone of this machine.`,
+    );
   if (offsets.length === 1) return shown - offsets[0]!;
   throw refusal(
     `${offsets.length === 0 ? "was skipped" : "came twice"} when the clocks changed`,

@@ -107,7 +107,7 @@ describe("kvorum status", () => {
   it("is shown again and again with --watch, until a signal", async () => {
     const { url } = await cluster();
     const terminal = fakeProcess();
-    const done = terminal.run("status", "--url", url, "--watch", "0.1");
+    const done = terminal.run("status", "--url", url, "--watch", "0.1s");
     await terminal.printed(/nodes ready[^]*nodes ready/);
     terminal.signal("SIGINT");
     expect(await done).toBe(0);
@@ -138,7 +138,7 @@ describe("kvorum members", () => {
 it("kvorum status --watch redraws in place on a terminal, and never more than fits", async () => {
   const { url } = await cluster();
   const terminal = fakeProcess({ isTTY: true });
-  const done = terminal.run("status", "--url", url, "--watch", "0.1");
+  const done = terminal.run("status", "--url", url, "--watch", "0.1s");
   await terminal.printed(/more: make the window taller[^]*more: make the window taller/);
   terminal.signal("SIGINT");
   await done;
@@ -210,6 +210,9 @@ describe("kvorum keyspace", () => {
         quorum: { r: 1, w: 2, sloppy: false },
         conflicts: "siblings",
       },
+    });
+    expect(await created("--replication quorum --sloppy")).toMatchObject({
+      spec: { quorum: { sloppy: true } },
     });
     expect(await created("--w 1")).toMatchObject({ spec: { replication: "raft", quorum: { w: 1 } } });
     expect(await created("--placement ring")).toMatchObject({ spec: { placement: "ring" } });

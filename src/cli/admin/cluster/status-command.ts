@@ -1,7 +1,6 @@
 /** `kvorum status`: the state of a cluster, once or again and again. */
 import type { Command } from "commander";
 import { plural } from "../../../core/text/plural.ts";
-import { ambiguity, parseDuration } from "../../../core/text/quantities.ts";
 import { within } from "../../../io/world/retry.ts";
 import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import { diagnose, removedNode } from "../../../node/report/diagnosis.ts";
@@ -33,7 +32,7 @@ export function defineStatus(status: Command, context: CliContext): void {
     )
     .option("--all", "leave nothing out: every problem, node, keyspace and shard")
     .option("--json", "print JSON, which is always complete")
-    .option("--watch [seconds]", "show it again every second, or every so many seconds, until Ctrl-C")
+    .option("--watch [duration]", "show it again every second, or at this interval, until Ctrl-C")
     .option("--wait [duration]", "first wait until no data moves any more; fail if that takes longer")
     .addOption(selector("--node <name>", "with --wait: also until this node has joined and is up"))
     .action(async (flags: StatusFlags) => {
@@ -78,7 +77,7 @@ export function defineStatus(status: Command, context: CliContext): void {
       ["kvorum status --url http://10.0.0.5:7411", "any other cluster, asked through one of its nodes"],
       ["kvorum status --shards carts", "leaders and replicas of one keyspace"],
       ["kvorum status --json | jq '.nodes[].status.ready'", "for scripts"],
-      ["kvorum status --watch 2", "look on while nodes come and go"],
+      ["kvorum status --watch 2s", "look on while nodes come and go"],
       ["kvorum status --wait 1h --node n4", "until a new node has joined and has its share"],
       ["until kvorum status; do sleep 1; done", "wait until the cluster serves"],
     ],
@@ -113,14 +112,7 @@ function show(view: ClusterView, flags: StatusFlags, context: CliContext): void 
 }
 
 async function watch(urls: readonly string[], flags: StatusFlags, context: CliContext): Promise<void> {
-  const every = flags.watch === true ? "1" : flags.watch!;
-  const interval = parseDuration(every, "s");
-  if (interval === null || interval < 100 || interval > 3_600_000) {
-    throw usage(
-      `--watch: ${ambiguity(every) ?? `"${every}" is not a number of seconds from 0.1 to 3600`}`,
-      "Try --watch 2.",
-    );
-  }
+  const interval = flags.watch === true ? 1000 : durationOf("--watch", flags.watch, 100)!;
   let stop: () => void = () => undefined;
   const stopped = new Promise<"stopped">((resolve) => (stop = () => resolve("stopped")));
   const release = context.onSignal(() => stop());

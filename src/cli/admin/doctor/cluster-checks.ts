@@ -16,6 +16,7 @@ import { messageOf } from "../../shared/failure.ts";
 import { fetchMetrics } from "../../shared/remote/http-client.ts";
 import { requestJson } from "../../shared/remote/http-request.ts";
 import { authoritiesOf } from "../certs/deployed.ts";
+import { queueProblems } from "./queue-checks.ts";
 
 const TIMEOUT_MS = 10_000;
 
@@ -35,25 +36,29 @@ export async function checkCluster(view: ClusterView): Promise<Problem[]> {
       );
       return [];
     };
-  const trusting = await Promise.all(
+  const pages = await Promise.all(
     answering
-      .filter(({ status }) => status?.certificateMilliseconds !== undefined)
-      .map(({ info: { name, http } }) =>
+      .filter(({ info, status }) => info.http !== "" || status?.certificateMilliseconds !== undefined)
+      .map(({ info: { name, http }, status }) =>
         fetchMetrics(http).then(
-          (metrics) => ({ name, trusted: authoritiesOf(metrics).trusted.join() }),
-          failed(`The authorities of ${name}`),
+          (metrics) => ({ name, metrics, hasTls: status?.certificateMilliseconds !== undefined }),
+          failed(`The metrics of ${name}`),
         ),
       ),
-  );
+  ).then((all) => all.flat());
+  const trusting = pages
+    .filter(({ hasTls }) => hasTls)
+    .map(({ name, metrics }) => ({ name, trusted: authoritiesOf(metrics).trusted.join() }));
   const members = nodes.map(({ info }) => info);
   const diagnosed = new Set([...redundancyFindings(view)].map(({ keyspace }) => keyspace));
   return [
-    ...authorityProblems(trusting.flat()),
+    ...authorityProblems(trusting),
     ...replicaProblems(
       (answering[0]?.status?.keyspaces ?? []).filter(({ name }) => !diagnosed.has(name)),
       members.filter(storesData),
     ),
     ...growthProblems(view),
+    ...pages.flatMap(({ metrics }) => [...queueProblems(metrics)]),
     ...founderProblems(nodes.flatMap(({ status }) => status ?? [])),
     ...(await accessProblems(askedUrl, members).catch(failed("The users"))),
     ...(await prefixesAt(askedUrl).catch(failed("Hidden keys"))),

@@ -27,14 +27,14 @@ interface DoctorFlags extends ReportFlags {
 }
 
 /** A script cannot `--ignore` a code that is newer than itself, so those added since 0.6.0 fail it only on request. */
-const STRICT_CODES: readonly string[] = ["work-waits", "numbers-running-out"];
+const STRICT_CODES: readonly string[] = ["work-waits", "group-held", "job-hangs", "numbers-running-out"];
 
 export function defineDoctor(doctor: Command, context: CliContext): void {
   doctor
     .option(...URL_OPTION)
     .option("--json", "print JSON")
     .option("--ignore <codes>", "leave out the findings with these codes, separated by commas", wordList)
-    .option("--strict", `count ${STRICT_CODES.join(" and ")} as warnings instead of notes`)
+    .option("--strict", `count ${STRICT_CODES.join(", ")} as warnings instead of notes`)
     .option("--report <file>", "write a file for a bug report, without keys, values, names or secrets")
     .option(...SCRATCH_OPTION)
     .action(async (paths: string[], flags: DoctorFlags) => {

@@ -7,7 +7,7 @@ import {
   isExternal,
   promisesOf,
 } from "../../../core/replication/replications.ts";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { type KeyspaceDeclaration, type KeyspaceInfo, PLACEMENTS } from "../../../api/keyspaces.ts";
 import type { NodeInfo } from "../../../api/status.ts";
 import { plural } from "../../../core/text/plural.ts";
@@ -74,6 +74,7 @@ interface CreateFlags extends LimitFlags, FrontEndFlags, GossipFlags, LocalityFl
   readonly r?: string;
   readonly w?: string;
   readonly strict?: true;
+  readonly sloppy?: true;
   readonly conflicts?: string;
   readonly ack?: string;
   readonly minInSync?: string;
@@ -128,7 +129,8 @@ const addChoices = (to: Command): Command =>
       "--w <count>",
       "quorum: replicas that store a write before it is acknowledged (default: a majority)",
     )
-    .option("--strict", "quorum: no other nodes stand in for replicas that cannot be reached")
+    .option("--sloppy", "quorum: other nodes stand in for unreachable replicas; reads may miss those writes")
+    .addOption(new Option("--strict", "quorum: only replicas count (default)").conflicts("sloppy"))
     .option("--ack <who>", ACK_HELP)
     .option(...answerOption("uniform"))
     .option(...ORDER_OPTION)
@@ -211,7 +213,7 @@ function declarationOf(name: string, flags: CreateFlags): KeyspaceDeclaration {
   const quorum = defined({
     r: count("--r", flags.r),
     w: count("--w", flags.w),
-    sloppy: flags.strict === true ? false : undefined,
+    sloppy: flags.strict === true ? false : flags.sloppy,
   });
   const chosen = defined({
     replication: oneOf("--replication", ALL_REPLICATIONS, flags.replication),
@@ -310,8 +312,11 @@ async function alterKeyspace(name: string, flags: AlterFlags, context: CliContex
   const acks = defined({ ack, minInSync });
   const quorum = (replication === undefined && others.quorum) || undefined;
   const placement = { ...defined({ replicas, shards, quorum }), ...localityChange(flags) };
-  if (replication === undefined && (flags.strict ?? others.answer ?? others.order) !== undefined)
-    throw usage("--strict, --answer and --order are chosen by a migration", "Give --replication too.");
+  if (replication === undefined && (others.quorum?.sloppy ?? others.answer ?? others.order) !== undefined)
+    throw usage(
+      "--sloppy, --strict, --answer and --order are chosen by a migration",
+      "Give --replication too.",
+    );
   const alters =
     !isEmpty(limits) ||
     gossip !== undefined ||

@@ -10,7 +10,7 @@ const recentCommands: readonly RecentCommands[] = [
 ];
 
 test.each([
-  [2, false, /25% .* would cross shards\. Another 25% are scripts.*MGET.*DBSIZE/],
+  [2, false, /25% .* would cross shards\. Another 25% are scripts.*pipelines.*DBSIZE/],
   [4, false, /50% .* 25% would fail/],
   ["auto", false, /key groups at once/],
   [1, true, /^$/],

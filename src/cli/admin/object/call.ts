@@ -58,7 +58,9 @@ export async function callObject(
   const body = { method, args: words.map(argumentOf), visitor };
   const headers = {
     "idempotency-key": idempotencyKey,
-    ...(timeout !== undefined && { "kvorum-timeout": Math.ceil(durationOf("--timeout", timeout, 1)!) }),
+    ...(timeout !== undefined && {
+      "kvorum-timeout": `${Math.ceil(durationOf("--timeout", timeout, 1)!)}ms`,
+    }),
   };
   const { url } = await reachNode(urls);
   const path = `/v1/keyspaces/${encodeURIComponent(keyspace)}/objects/${encoded(name)}/call?keyEncoding=base64url`;

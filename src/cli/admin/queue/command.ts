@@ -1,7 +1,8 @@
-/** `kvorum queue`: ls, peek, retry, drain, pause, resume. */
+/** `kvorum queue`: ls, peek, retry, remove, drain, pause, resume. */
 import type { Command } from "commander";
 import { JOB_STATES, type JobState, MAX_JOBS_PER_COMMAND } from "../../../api/types/queue/limits.ts";
 import { plural } from "../../../core/text/plural.ts";
+import { formatDuration } from "../../../core/text/quantities.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, oneOf, usage } from "../../shared/failure.ts";
 import { type ReportFlags, subcommands } from "../../shared/help.ts";
@@ -36,12 +37,16 @@ export function defineQueue(queue: Command, context: CliContext): void {
     ["kvorum queue peek jobs order-17", "all of one job"],
     ["kvorum queue retry jobs order-17", ""],
     ["kvorum queue retry jobs --all", ""],
+    ["kvorum queue remove jobs order-17", "give up a dead letter, and let its group go on"],
     ["kvorum queue drain jobs --state dead --yes", "delete the dead letters"],
     ["kvorum queue pause jobs", ""],
     ["kvorum queue resume jobs", ""],
   ] as const;
   const add = subcommands(queue, examples, NAMES);
-  add("ls [keyspace]", "List queues, their jobs by state, and how long the oldest has been waiting.")
+  add(
+    "ls [keyspace]",
+    "List queues, their jobs by state, and how long the oldest have been waiting and running.",
+  )
     .alias("list")
     .action((keyspace: string | undefined, flags: Flags) => list(keyspace, flags, context));
   add("peek <queue> [id]", "Show the first jobs in each state, or one job, without taking any.")
@@ -53,6 +58,9 @@ export function defineQueue(queue: Command, context: CliContext): void {
   add("retry <queue> [ids...]", "Start dead letters over, with all their attempts.")
     .option("--all", "all dead letters")
     .action((name: string, ids: string[], flags: Flags) => retry(name, [...new Set(ids)], flags, context));
+  add("remove <queue> <id>", "Delete one job, whatever its state. This cannot be undone.").action(
+    (name: string, id: string, flags: Flags) => remove(name, id, flags, context),
+  );
   add("drain <queue>", "Delete jobs without running them. This cannot be undone.")
     .option(
       "--state <states>",
@@ -139,6 +147,14 @@ async function peek(name: string, flags: Flags, context: CliContext): Promise<vo
     sections.push(
       `${oneLine(queue.name)} has no ${new Intl.ListFormat("en-GB", { type: "disjunction" }).format(states)} jobs.\n`,
     );
+  if (stats.heldGroups > 0)
+    sections.push(
+      `${style.red(`Dead letters hold ${plural(stats.heldGroups, "group")}: retry or remove them.`)}\n`,
+    );
+  if (stats.oldestActiveId)
+    sections.push(
+      `${oneLine(stats.oldestActiveId)} has been running longest: ${formatDuration(stats.oldestActiveAge)}.\n`,
+    );
   if (stats.paused) sections.push(`${style.yellow("The queue is paused.")}\n`);
   stdout.write(sections.join("\n"));
 }
@@ -178,6 +194,19 @@ async function retry(name: string, ids: readonly string[], flags: Flags, context
   );
 }
 
+async function remove(name: string, id: string, flags: Flags, context: CliContext): Promise<void> {
+  const { queue } = await find(name, flags, context);
+  const { holdsGroup } = await queue.job(id);
+  await queue.remove(id);
+  report(
+    queue,
+    { removed: id },
+    `removed ${oneLine(id)}${holdsGroup ? "; its group goes on" : ""}`,
+    flags,
+    context,
+  );
+}
+
 async function drain(name: string, flags: Flags, context: CliContext): Promise<void> {
   const states = flags.state ?? NOT_STARTED;
   const { queue, stats } = await find(name, flags, context);
@@ -186,9 +215,10 @@ async function drain(name: string, flags: Flags, context: CliContext): Promise<v
     const each = states.map((state) => `${stats[state]} ${state}`).join(", ");
     const follow =
       stats.blocked > 0 && !states.includes("blocked") && states.some((state) => NOT_STARTED.includes(state));
+    const releases = stats.heldGroups > 0 && states.includes("dead") && !states.includes("blocked");
     throw usage(
       `this would delete ${plural(total, "job")} of ${queue.name} (${each})${follow ? `, and up to ${stats.blocked} blocked ones as they move up` : ""}, for good`,
-      "If that is meant, add --yes.",
+      `${releases ? `${plural(stats.heldGroups, "held group")} would go on without them. ` : ""}If that is meant, add --yes.`,
     );
   }
   const { done, left } = await queue.inRounds("drain", { states });

@@ -53,6 +53,10 @@ export class QueueAdmin {
     return this.#data.get("/queues/{key}/jobs/{id}", {}, encoded(id));
   }
 
+  remove(id: string): Promise<void> {
+    return this.#data.delete("/queues/{key}/jobs/{id}", encoded(id), "kvorum queue peek");
+  }
+
   jobs(state: JobState, most: number): Promise<JsonJob[]> {
     return collect(
       (paging) => this.#data.get("/queues/{key}/jobs", { state, ...paging }),

@@ -20,7 +20,7 @@ export function queuesText(
   queues: readonly (QueueStats & { readonly name: string })[],
   style: Style,
 ): string {
-  const figures = [...JOB_STATES, "oldest"].map((name) => ({
+  const figures = [...JOB_STATES, "oldest", "running"].map((name) => ({
     title: name.toUpperCase(),
     align: "right" as const,
   }));
@@ -31,13 +31,15 @@ export function queuesText(
       return state === "dead" && queue.dead > 0 ? style.red(count) : count;
     }),
     queue.waiting === 0 ? "-" : formatDuration(queue.oldestAge),
+    queue.oldestActiveId ? formatDuration(queue.oldestActiveAge) : "-",
     notesOf(queue, style),
   ]);
   return table(["QUEUE", ...figures, ""], rows, style);
 }
 
-function notesOf({ paused, concurrency, rate, schedules }: QueueStats, style: Style): string {
+function notesOf({ heldGroups, paused, concurrency, rate, schedules }: QueueStats, style: Style): string {
   return [
+    heldGroups > 0 && style.red(`${plural(heldGroups, "group")} held`),
     paused && style.yellow("paused"),
     concurrency !== null && `${concurrency} at a time`,
     rate !== null && `${rate.max} in ${rate.per < 1000 ? `${rate.per} ms` : formatDuration(rate.per)}`,
@@ -71,9 +73,10 @@ export function jobsText(jobs: readonly JsonJob[], state: JobState, lineWidth: n
   const short = columnsOf({
     ID: ({ id }) => oneLine(id),
     [timeTitle]: (job) => relative(job[time]!),
+    STARTED: ({ startedAt }) => (state === "active" && startedAt ? relative(startedAt) : null),
     ATTEMPT: ({ attempt, attempts }) => (attempt === 0 ? null : `${attempt}/${attempts}`),
     PRIORITY: ({ priority }) => (priority === 0 ? null : String(priority)),
-    GROUP: ({ group }) => cut(group ?? "", NARROWEST),
+    GROUP: ({ group, holdsGroup }) => cut(group ?? "", NARROWEST) + (holdsGroup ? " (held)" : ""),
   });
   const long = columnsOf({
     PROGRESS: ({ progress }) => progress,
@@ -103,14 +106,16 @@ const LABEL_WIDTH = 18;
 export function jobText(job: JsonJob, style: Style): string {
   return Object.entries(job)
     .map(([field, value]) => {
-      if (value === null || value === 0) return "";
+      if (value === null || value === 0 || value === false) return "";
       const label = field.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
       const text =
-        typeof value !== "number"
-          ? textOf(value)
-          : field.endsWith("At")
-            ? new Date(value).toISOString()
-            : String(value);
+        value === true
+          ? "yes"
+          : typeof value !== "number"
+            ? textOf(value)
+            : field.endsWith("At")
+              ? new Date(value).toISOString()
+              : String(value);
       return `${style.dim(label.padEnd(LABEL_WIDTH))}${printable(text).replaceAll("\n", `\n${" ".repeat(LABEL_WIDTH)}`)}\n`;
     })
     .join("");

@@ -1,5 +1,5 @@
 /** Regions for the nodes of `kvorum dev` and `kvorum chaos`: their flags, and the links between them. */
-import { parseDuration } from "../../../core/text/quantities.ts";
+import { durationAmbiguity, parseDuration } from "../../../core/text/quantities.ts";
 import { formatAddress } from "../../../io/transport/address.ts";
 import { identifier } from "../../../server/options/kinds.ts";
 import { usage } from "../failure.ts";
@@ -36,9 +36,10 @@ export function regionsOf(text: string | undefined): readonly string[] | undefin
 
 export function delayOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  const value = parseDuration(text, "ms");
+  const value = parseDuration(text);
   if (value !== null && value >= 0 && value <= MAX_DELAY_MS) return value;
-  throw usage(`--delay: "${text}" is not a duration from 0 to ${MAX_DELAY_MS}ms`, "Try --delay 40ms.");
+  const why = durationAmbiguity(text) ?? `"${text}" is not a duration from 0 to ${MAX_DELAY_MS}ms`;
+  throw usage(`--delay: ${why}`, "Try --delay 40ms.");
 }
 
 /** Nodes are dealt to the regions in turn, so that no region has two more than another. */

@@ -38,7 +38,7 @@ describe("an option's value", () => {
       name: "n1",
       host: "127.0.0.1",
       respPort: 7410,
-      raft: { lease: true },
+      raft: { lease: false },
     });
   });
 
@@ -147,6 +147,11 @@ describe("an option's value", () => {
     ]);
   });
 
+  it("ignores a removed option in a config file, with a warning", () => {
+    const { warnings } = load({}, {}, yaml("storage: { drainWhenFull: true }"));
+    expect(warnings).toEqual([expect.stringMatching(/^storage.drainWhenFull .*: ignored/)]);
+  });
+
   it("reads config files as editors save them, and alternative YAML syntax", () => {
     const text = "%YAML 1.1\n---\nraft: &raft { lease: no }\ndataDir: /srv/B\u00fccher\n";
     const expected = { dataDir: "/srv/B\u00fccher", raft: { lease: false } };
@@ -180,7 +185,7 @@ describe("invalid options", () => {
     [
       "a duration without sense",
       () => load({}, { KVORUM_RAFT_HEARTBEAT_INTERVAL: "soon" }),
-      /KVORUM_RAFT_HEARTBEAT_INTERVAL\): "soon".*such as 750, 750ms/,
+      /KVORUM_RAFT_HEARTBEAT_INTERVAL\): "soon".*from 5ms to 30s/,
     ],
     [
       "a malformed member",

@@ -70,7 +70,7 @@ export function loadOptions(sources: Sources): LoadedOptions {
   const layers = [
     flagLayer(sources.flags),
     environmentLayer(sources.env, problems, warnings),
-    fileLayer(sources.configFile ?? variable(sources.env, "KVORUM_CONFIG"), problems),
+    fileLayer(sources.configFile ?? variable(sources.env, "KVORUM_CONFIG"), problems, warnings),
   ];
 
   const parsed = OPTION_LEAVES.map((leaf): ResolvedOption => {
@@ -151,7 +151,10 @@ function environmentLayer(env: Environment, problems: string[], warnings: string
   return given;
 }
 
-function fileLayer(path: string | undefined, problems: string[]): Map<string, Given> {
+/** Options of earlier releases, which do not keep a node from starting. */
+const REMOVED = ["storage.drainWhenFull"];
+
+function fileLayer(path: string | undefined, problems: string[], warnings: string[]): Map<string, Given> {
   const given = new Map<string, Given>();
   if (path === undefined || path === "") return given;
   const lines = new LineCounter();
@@ -184,6 +187,8 @@ function fileLayer(path: string | undefined, problems: string[]): Map<string, Gi
       const name = `${prefix === "" ? "" : `${prefix}.`}${String(textOf(key, document))}`;
       const source = `${path}:${lineOf(key)}`;
       if (sections.has(name)) takeAll(value, name);
+      else if (REMOVED.includes(name))
+        warnings.push(`${name} (${source}): ignored, as this option no longer exists`);
       else if (!known.includes(name))
         problems.push(`${name} (${source}): no such option${meant(name, known)}`);
       else if (given.has(name)) problems.push(`${name} (${source}): is given twice`);

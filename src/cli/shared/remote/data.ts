@@ -48,6 +48,10 @@ export class RemoteData {
     return change(this.#url, this.#at(path, {}, ""), body, checkCommand) as Promise<AnswerTo<`POST ${Path}`>>;
   }
 
+  async delete(path: PathOf<"DELETE">, element: string, checkCommand: string): Promise<void> {
+    await change(this.#url, this.#at(path, {}, element), undefined, checkCommand, undefined, "DELETE");
+  }
+
   #at(path: string, query: Query, element: string): string {
     const parameters = new URLSearchParams(this.#key === undefined ? {} : { keyEncoding: "base64url" });
     for (const [name, value] of Object.entries(query))

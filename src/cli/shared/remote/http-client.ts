@@ -280,10 +280,11 @@ export async function change<Path extends string>(
   request: unknown,
   checkCommand: string,
   timeoutMs = ADMIN_TIMEOUT_MS,
+  method: "POST" | "DELETE" = "POST",
 ): Promise<AnswerAt<Path>> {
   let answer: HttpAnswer;
   try {
-    answer = await requestJson("POST", url + path, timeoutMs, request);
+    answer = await requestJson(method, url + path, timeoutMs, request);
   } catch (error) {
     throw new CliError(
       `the answer of ${url} did not arrive (${whyUnreachable(error)}): the change may or may not have been made`,

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { parseBytes, parseDuration, parseNumber } from "../../../core/text/quantities.ts";
+import { durationAmbiguity, parseBytes, parseDuration, parseNumber } from "../../../core/text/quantities.ts";
 import type { Address } from "../../../core/world.ts";
 import { LOG_LEVELS, type LogLevel } from "../../../server/diagnostics/log-levels.ts";
 import { formatAddress, parseAddress } from "../../../server/options/notation.ts";
@@ -42,8 +42,15 @@ function invalid(expected: string): never {
 const within = (value: number | null, least: number, most: number, expected: string): number =>
   value !== null && value >= least && value <= most ? value : invalid(expected);
 
-const duration = (text: string): number =>
-  within(parseDuration(text), 100, 24 * 86_400_000, "a duration from 100ms to 24 days, such as 30s");
+function duration(text: string): number {
+  const why = durationAmbiguity(text);
+  return within(
+    parseDuration(text),
+    100,
+    24 * 86_400_000,
+    `a duration from 100ms to 24 days, such as 30s${why === null ? "" : `; ${why}`}`,
+  );
+}
 
 function address(text: string): Address {
   const [, host, port] = /^(?:(.*):)?(\d+)$/.exec(text.trim()) ?? [];

@@ -68,7 +68,7 @@ interface SimFlags extends FrontEndFlags {
   readonly link?: string;
   readonly r?: string;
   readonly w?: string;
-  readonly strict?: true;
+  readonly sloppy?: true;
   readonly placement?: string;
   readonly countFrom?: string;
   readonly reshard?: true;
@@ -123,7 +123,7 @@ export function defineSim(sim: Command, context: CliContext): void {
     .option("--call-ack <who>", "with primary: what each write of a client asks for itself")
     .option(...answerOption("uniform"))
     .option(...ORDER_OPTION)
-    .option("--strict", "with quorum: no stand-ins for replicas that cannot be reached")
+    .option("--sloppy", "with quorum: other nodes stand in for replicas that cannot be reached")
     .option("--placement <rule>", "range: its ranges split, merge and move all the time")
     .option("--count-from <number>", "its versions and fencing tokens begin at this number")
     .option("--reshard", "its number of shards changes all the time")
@@ -172,10 +172,7 @@ function chosenFrom(flags: SimFlags): Chosen {
   const shards = wholeOf("--shards", flags.shards, 1, 64);
   const r = wholeOf("--r", flags.r, 1, 9);
   const w = wholeOf("--w", flags.w, 1, 9);
-  const quorum = {
-    ...defined({ r, w }),
-    ...(flags.strict === true ? { sloppy: false } : {}),
-  };
+  const quorum = defined({ r, w, sloppy: flags.sloppy });
   const keep = strikesOf(flags.strikes);
   const faults = faultsOf(flags.faults);
   const crash = crashOf(flags.crashAt);
@@ -217,7 +214,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     ...defined({ ack }),
     ...frontEndChoice(flags),
     ...defined({ callAck, countFrom, reshard: flags.reshard }),
-    ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
+    ...(Object.keys(quorum).length === 0 ? {} : { quorum }),
     ...defined({ mesh, migrate, readers, placement, shards, workload, application, mix, nodes, clients }),
     ...(link === undefined ? {} : { realLink: link === "real" }),
     ...(seconds === undefined ? {} : { duration: seconds * 1000 }),
@@ -236,7 +233,7 @@ const NOT_WITH_SWARM = [
   "order",
   "r",
   "w",
-  "strict",
+  "sloppy",
   "mesh",
   "placement",
   "reshard",

@@ -31,7 +31,7 @@ test("a swarm with a restore and a recovery is correct, and its seed replays it"
   expect((await check(1, chosen)).hash).toBe(hash);
 });
 
-soakTest("objects and a followed backup stay correct while the nodes restart under a hold", async () => {
+soakTest("objects and a followed backup stay correct through a held upgrade", async () => {
   const chosen = {
     swarm: ["objects", "following", "upgrade"],
     mix: "crashes",

@@ -1,4 +1,5 @@
 /** Builds values from JSON whose numbers were kept as text. Throws `CodecError` on invalid input. */
+import { isZonedTime } from "../../../core/text/times.ts";
 import { CodecError } from "../../../core/bytes.ts";
 import { check } from "../../../data/commands/rdb/input.ts";
 import { nearestDouble } from "../../../data/types/sorted-set/scores.ts";
@@ -162,14 +163,6 @@ export function valueOf(type: string, json: unknown, before: Value | undefined):
         `there is no type "${type.slice(0, 40)}"; known are string, list, set, hash, zset, stream, library`,
       );
   }
-}
-
-const DATE = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
-
-/** `Date.parse` also takes February 31, and reads a time without a zone in that of this machine. */
-export function isZonedTime(text: string): boolean {
-  const day = DATE.exec(text)?.[1];
-  return day !== undefined && !Number.isNaN(Date.parse(text)) && new Date(day).toISOString().startsWith(day);
 }
 
 export function timeOf(at: unknown, what: string): number {

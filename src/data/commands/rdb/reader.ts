@@ -7,7 +7,7 @@ import { expiringFields, isExpiringHash } from "./expiring-hashes.ts";
 import { intset, listpack, type Unpack, ziplist } from "./packed.ts";
 import { StreamReader } from "./stream-reader.ts";
 import { type Bounds, RdbReader } from "./strings.ts";
-import { check, UnsupportedValue } from "./input.ts";
+import { check, TooManyElements, UnsupportedValue } from "./input.ts";
 import type { Value } from "../../types/value.ts";
 
 const PLAIN_NODE = 1;
@@ -78,7 +78,7 @@ function* gather(reader: RdbReader, layout: Layout, width: number): Work<Uint8Ar
   const strings: Uint8Array[] = [];
   let pausedAt = 0;
   for (const each of layout(reader)) {
-    if (strings.push(each) > most * width) throw new UnsupportedValue(`more than ${most} elements`);
+    if (strings.push(each) > most * width) throw new TooManyElements(`more than ${most} elements`);
     if (strings.length % PIECE !== 0 && reader.expandedBytes - pausedAt < PIECE_BYTES) continue;
     pausedAt = reader.expandedBytes;
     yield;

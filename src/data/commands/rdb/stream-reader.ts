@@ -9,7 +9,7 @@ import { clampToSafe, parseInteger } from "../../engine/arguments/numbers.ts";
 import { PIECE, type Work } from "../../engine/work.ts";
 import { decodeId, ID_BYTES, LAST_SEQUENCE } from "../../types/stream/ids.ts";
 import type { GroupValue, Pending, StreamValue } from "../../types/value.ts";
-import { check, UnsupportedValue } from "./input.ts";
+import { check, TooManyElements } from "./input.ts";
 import { listpack, unsigned } from "./packed.ts";
 import type { RdbReader } from "./strings.ts";
 
@@ -89,7 +89,7 @@ export class StreamReader {
    */
   *#step(): Work<void> {
     const most = this.#reader.bounds.elements;
-    if (++this.#steps > 3 * most) throw new UnsupportedValue(`more than ${most} elements`);
+    if (++this.#steps > 3 * most) throw new TooManyElements(`more than ${most} elements`);
     if (this.#steps % PIECE === 0) yield;
   }
 

@@ -16,13 +16,14 @@ export const shown = (word: string): string => `'${word.slice(0, 64).replace(/[^
 
 export class ArgumentReader {
   readonly #args: Args;
-  readonly #clusterVersion: number;
+  /** That of the log entry; infinite before the command is ordered. */
+  readonly clusterVersion: number;
   /** Index of the next argument; starts after the key. */
   #at = 1;
 
   constructor(args: Args, clusterVersion: number) {
     this.#args = args;
-    this.#clusterVersion = clusterVersion;
+    this.clusterVersion = clusterVersion;
   }
 
   get more(): boolean {
@@ -83,7 +84,7 @@ export class ArgumentReader {
     const bytes = this.bytes(what);
     const dash = bytes.indexOf(0x2d);
     const [first, second] = [parseIntegerAt(bytes, 0, dash), parseIntegerAt(bytes, dash + 1)];
-    const end = this.#clusterVersion < SINCE.longJobNumbers ? 2 ** 48 : Infinity;
+    const end = this.clusterVersion < SINCE.longJobNumbers ? 2 ** 48 : Infinity;
     if (typeof first === "number" && typeof second === "number" && second >= 0 && second < end)
       return [first, second];
     return refuse(`${this.#last()} is not ${what}`);

@@ -66,6 +66,32 @@ export function compileGlob(pattern: string): (text: string) => boolean {
   return (text) => (text === "" ? pattern === "" : matches(glob, text));
 }
 
+/** What a pattern says about the beginning of its matches. */
+export interface Beginning {
+  /** All matches begin with this. */
+  readonly literal: string;
+  /** `literal` is the only match. */
+  readonly isWhole: boolean;
+  /** Whether a match may begin with the text. */
+  readonly admits: (text: string) => boolean;
+}
+
+export function beginningOf(pattern: string): Beginning {
+  const glob = parse(pattern.length > MAX_PATTERN_BYTES ? "*" : pattern);
+  const { tokens, stars } = glob;
+  const anchored = stars[0] ?? tokens.length;
+  let literal = "";
+  while (literal.length < anchored && tokens[literal.length]! < ANY)
+    literal += String.fromCharCode(tokens[literal.length]!);
+  return {
+    literal,
+    isWhole: stars.length === 0 && literal.length === anchored,
+    admits: (text) =>
+      (stars.length > 0 || text.length <= anchored) &&
+      isAt(glob, 0, Math.min(anchored, text.length), text, 0),
+  };
+}
+
 function matches(glob: Glob, text: string): boolean {
   const { tokens, stars } = glob;
   if (text.length < tokens.length) return false;

@@ -8,7 +8,7 @@ import type { Args } from "../contract.ts";
 import { COUNT_TOO_LARGE, OUT_OF_RANGE, SYNTAX_ERROR } from "../failures.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import { expectReply, mapped, type Work } from "../work.ts";
-import { findCollection, isCutShort, type LiveFilter, MAX_ELEMENTS, NOTHING_TO_LOAD } from "./elements.ts";
+import { findCollection, isCutShort, type LiveFilter, maxElements, NOTHING_TO_LOAD } from "./elements.ts";
 import { elementSpace, fieldCount, type Header } from "../records/header.ts";
 import {
   chooseDistinct,
@@ -75,12 +75,12 @@ export function loadSample(
   if (draw instanceof Failure || header === undefined || header instanceof Failure) return NOTHING_TO_LOAD;
   const size = fieldCount(header);
   const wanted = Math.min(size, Math.max(draw.count ?? 1, 1));
-  if (draw.count === 0 || wanted > MAX_ELEMENTS) return NOTHING_TO_LOAD;
+  if (draw.count === 0 || wanted > maxElements()) return NOTHING_TO_LOAD;
   const random = (): number => context.random();
   if (!drawsByRank(context)) return windowRanges(elementSpace(header), size, wanted, random);
   // So many more that enough are left without those that have expired.
   const distinct = Math.abs(draw.count ?? 1) + (expiring?.countDue(records, context, header) ?? 0);
-  return [sampleRange(elementSpace(header), size, Math.min(distinct, MAX_ELEMENTS), random)];
+  return [sampleRange(elementSpace(header), size, Math.min(distinct, maxElements()), random)];
 }
 
 /**
@@ -109,7 +109,7 @@ export function* drawn(
     return chosen === undefined ? null : binaryBytes(chosen.id);
   }
   const size = fieldCount(header) - (expiring?.countDue(records, context, header) ?? 0);
-  if (Math.min(Math.abs(count), count > 0 ? size : Infinity) > MAX_ELEMENTS) return COUNT_TOO_LARGE;
+  if (Math.min(Math.abs(count), count > 0 ? size : Infinity) > maxElements()) return COUNT_TOO_LARGE;
   const isByRank = drawsByRank(context) && loaded.length < fieldCount(header);
   const space = elementSpace(header);
   const entries =

@@ -16,7 +16,7 @@ import type { BinaryArgs } from "../contract.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../failures.ts";
 import { OpenKeys } from "./open-keys.ts";
 import type { ShardContext } from "../state/shard-state.ts";
-import type { Work } from "../work.ts";
+import { running, type Work } from "../work.ts";
 import { damageOf } from "./damage.ts";
 import { Draft } from "./draft.ts";
 import {
@@ -28,11 +28,12 @@ import {
   headerType,
   typeFacts,
 } from "../records/header.ts";
+import { MAX_ELEMENTS } from "../limits/cost.ts";
 import { elementSpaceToWrite, findKey, findKeyToWrite } from "./keys.ts";
 import { SMALL } from "./sampling.ts";
 
-/** No command reads more elements than this at once. */
-export const MAX_ELEMENTS = 1_000_000;
+/** How many elements the running command may read at once. */
+export const maxElements = (): number => running.account?.maxElements ?? MAX_ELEMENTS;
 
 export const NOTHING_TO_LOAD: readonly RangeRequest[] = [];
 
@@ -113,7 +114,7 @@ export function loadWhole(
   type: number,
 ): readonly RangeRequest[] {
   const header = findCollection(records, context, key, type);
-  if (header === undefined || header instanceof Failure || fieldCount(header) > MAX_ELEMENTS)
+  if (header === undefined || header instanceof Failure || fieldCount(header) > maxElements())
     return NOTHING_TO_LOAD;
   const whole = wholeCollection(header);
   // A small hash is loaded with the deadlines of its fields, because only whole spaces are cached.
@@ -149,7 +150,7 @@ export function wholeEntries(
   if (header === undefined) return NO_ENTRIES;
   const damage = damageOf(context, key, header, context.loaded[0]);
   if (damage !== null) return damage;
-  if (fieldCount(header) > MAX_ELEMENTS) return COLLECTION_TOO_LARGE;
+  if (fieldCount(header) > maxElements()) return COLLECTION_TOO_LARGE;
   const entries = context.loaded[0]?.entries ?? NO_ENTRIES;
   if (!hasDeadlines(header)) return isCutShort(context) ? COLLECTION_TOO_LARGE : entries;
   // The deadlines of a hash follow its fields.

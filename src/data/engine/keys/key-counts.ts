@@ -9,11 +9,14 @@ const ONLY_ASK: ReadonlySet<string> = new Set(
   "exists type ttl pttl expiretime pexpiretime object".split(" "),
 );
 
-/** Includes the writes that fetch a value, and the internal reads with which the typed client and HTTP do. */
+/** With these, clients read a value or scan a collection. */
+const INTERNAL_READS: ReadonlySet<string> = new Set([".entry", ".versioned", ".hscan", ".sscan", ".zscan"]);
+
+/** Includes the writes that fetch a value. */
 const isClientsRead = ({ access, name }: CommandSpec): boolean =>
   access === "write"
     ? name === "getex" || name === "getdel" || name === "getset"
-    : name[0] !== "." || name === ".entry" || name === ".versioned";
+    : name[0] !== "." || INTERNAL_READS.has(name);
 
 /**
  * Records the hits, misses and uses of a command that has just run, if it is a client's read. A trial run names
@@ -35,7 +38,12 @@ function countKeys(spec: CommandSpec, args: BinaryArgs, context: ShardContext, s
   shard.counts.misses += misses;
   shard.counts.hits += keys.length - misses;
   const isTracked = shard.bound?.tracksUses === true || spec.name === "touch";
-  if (!isTracked || misses === keys.length || ONLY_ASK.has(spec.name)) return;
+  if (misses === keys.length || ONLY_ASK.has(spec.name)) return;
+  if (isTracked) noteUses(keys, args, context, shard);
+  else shard.uses.untrackedAt = context.clock;
+}
+
+function noteUses(keys: readonly number[], args: BinaryArgs, context: ShardContext, shard: ShardState): void {
   for (const at of keys) {
     // A copy, because the string of a script may be part of a much longer one.
     const key = binaryString(bytesOf(args[at]!));

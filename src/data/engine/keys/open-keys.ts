@@ -7,6 +7,7 @@ import { SmallMap } from "../../../core/algorithms/small-map.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Draft, type DraftKeeper } from "./draft.ts";
 import { SHORT_SCRIPT_BYTES } from "../limits/cost.ts";
+import { MAX_ELEMENTS } from "../limits/cost.ts";
 import type { Account } from "../work.ts";
 
 /** Thrown where a script turns out not to be short. It is no `Error`, as stack traces are slow. */
@@ -33,6 +34,7 @@ class OpenRecord {
 }
 
 export class OpenKeys implements RecordWriter, Account, DraftKeeper {
+  readonly maxElements = MAX_ELEMENTS;
   readonly isPieceFull = false;
   /** The SHA-1s that were found among the stored sources, from which short scripts remove none. */
   readonly sources = new Set<string>();

@@ -49,6 +49,22 @@ export const MAX_WORK = 30_000_000;
 /** Work limit for a node's computation on operands from several shards, which cannot pause. */
 export const MAX_UNPAUSED_WORK = 4_000_000;
 
+/** No command reads more elements than this at once. */
+export const MAX_ELEMENTS = 1_000_000;
+
+/**
+ * The same for a command in the log, from `SINCE.heldMemory` on, so that it fits every heap. An element that it stores
+ * counts twice. What its transaction has returned counts too, and for a write, what its entry has stored or removed.
+ */
+export const MAX_LOGGED_ELEMENTS = 500_000;
+export const MAX_STORED_ELEMENTS = MAX_LOGGED_ELEMENTS / 2;
+
+/** The same for a command in a script that returns them: its reply is alive beside the Lua copy and all that the script holds. */
+export const MAX_SCRIPT_ELEMENTS = 100_000;
+
+/** The same for a read outside the log, on which no other replica has to agree. A process with a small heap lowers it. */
+export const ofProcess = { maxReadElements: MAX_ELEMENTS };
+
 /** Size limit for the collections that one command loads in full. */
 export const MAX_LOADED_BYTES = 256 * MIB;
 

@@ -8,7 +8,9 @@
  */
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, MapReply, type Reply, SetReply } from "../../../core/reply.ts";
+import { SINCE } from "../../../core/versions.ts";
 import type { Args } from "../contract.ts";
+import { COLLECTION_TOO_LARGE, COUNT_TOO_LARGE, storedFailure } from "../failures.ts";
 import {
   type Account,
   isWork,
@@ -25,13 +27,18 @@ import {
   type Cost,
   ELEMENT_BYTES,
   hasSmallReply,
+  MAX_ELEMENTS,
   MAX_ENTRY_BYTES,
   MAX_LOADED_BYTES,
+  MAX_LOGGED_ELEMENTS,
   MAX_REPLY_BYTES,
   MAX_REPLY_ELEMENTS,
+  MAX_SCRIPT_ELEMENTS,
+  MAX_STORED_ELEMENTS,
   MAX_UNPAUSED_WORK,
   MAX_WORK,
   MAX_WRITTEN_BYTES,
+  ofProcess,
   RECORD_BYTES,
   SHORT_SCRIPT_BYTES,
 } from "./cost.ts";
@@ -70,6 +77,14 @@ const TOO_MUCH_ACROSS_SHARDS = new Failure(
   "too-large",
 );
 
+const WRITE_LIMITS =
+  `A write or a transaction stores at most ${MAX_STORED_ELEMENTS} elements, ` +
+  `or removes ${MAX_LOGGED_ELEMENTS}; fewer if they are long.`;
+export const ENTRY_HAS_NO_ROOM = storedFailure(
+  "overloaded",
+  `The writes that came together with this one have left it too little of their ${MAX_LOGGED_ELEMENTS} elements.`,
+);
+
 /** Reading a record of this size again costs one step, as the meter keeps the last one. */
 const LARGE_RECORD_BYTES = 16 * 1024;
 
@@ -97,6 +112,7 @@ export interface Metered<Context> {
 }
 
 interface Loaded {
+  readonly clusterVersion?: number;
   readonly loaded: readonly LoadedRange[];
   /** The reply if the error means that one of the keys is damaged; otherwise it is rethrown. */
   refuseDamaged?(error: unknown, keys: Args): Failure;
@@ -123,6 +139,7 @@ export class Meter implements RecordWriter, Account {
   /** Why the meter last refused a command of this operation. */
   refusal: Failure | null = null;
   readonly isOutsideLog: boolean;
+  readonly #isInScript: boolean;
   #refuses = false;
   #records: RecordWriter | null = null;
   #pieceWork = 0;
@@ -130,6 +147,10 @@ export class Meter implements RecordWriter, Account {
   #replyBytes = 0;
   #replyElements = 0;
   #entryBytes = 0;
+  /** What counts towards `MAX_LOGGED_ELEMENTS`: of this operation, of its entry, and of its entry before it. */
+  #changed = 0;
+  #entryChanged = 0;
+  #changedByOthers = 0;
   /** Sizes of the values that this log entry has rewritten; rewriting one again takes no more memory. */
   #rewritten: Map<string, number> | null = null;
   #large: { readonly space: string; readonly id: string; readonly value: Uint8Array } | null = null;
@@ -139,15 +160,21 @@ export class Meter implements RecordWriter, Account {
   #mayStop = false;
   #isWorkLimited = false;
   #announcedBytes = 0;
+  /** It is a write under `MAX_LOGGED_ELEMENTS` that may change many elements. */
+  #isBulk = false;
+  maxElements = MAX_ELEMENTS;
   /** What `ranges` has met, for the `run` that follows. */
   #damage: Failure | null = null;
 
-  constructor({ outsideLog = false } = {}) {
+  constructor({ outsideLog = false, inScript = false } = {}) {
+    this.#isInScript = inScript;
     this.isOutsideLog = outsideLog;
   }
 
   /** Begins a command, or a transaction. */
-  begin(inForce = false): void {
+  begin(inForce = false, sharesEntry = false): void {
+    this.#changed = 0;
+    this.#changedByOthers = sharesEntry && this.#entryChanged > PIECE ? this.#entryChanged : 0;
     this.inForce = inForce || this.isOutsideLog;
     this.#refuses = this.inForce;
     this.work = 0;
@@ -169,6 +196,7 @@ export class Meter implements RecordWriter, Account {
   end(): void {
     this.#pieceWork = 0;
     this.#entryBytes = 0;
+    this.#entryChanged = 0;
     this.#rewritten = null;
     this.#large = null;
     this.#records = null;
@@ -203,6 +231,7 @@ export class Meter implements RecordWriter, Account {
     )
       return NO_RANGES;
     this.#open(command.cost, records);
+    this.#limitElements(command.cost, context);
     this.#mayStop = false;
     const outer = running.account;
     running.account = this;
@@ -236,11 +265,12 @@ export class Meter implements RecordWriter, Account {
       this.#refusalOf(cost, isSmall) ?? (context.loaded.length > 0 ? this.#take(cost, context) : null);
     if (refusal !== null) return this.#refuse(refusal);
     this.#open(cost, records);
+    this.#limitElements(cost, context);
     const outer = running.account;
     running.account = this;
     try {
       const result = command.run(this, args, context);
-      if (!isWork(result)) return isSmall ? result : this.#answer(cost, result);
+      if (!isWork(result)) return isSmall && !this.#isBulk ? result : this.#answer(cost, result);
       const { done, value } = result.next();
       return done === true ? this.#answer(cost, value) : this.#rest(result, command, args, context);
     } catch (error) {
@@ -321,9 +351,30 @@ export class Meter implements RecordWriter, Account {
     this.#mayStop = this.#refuses;
     this.#isWorkLimited = work === "operands" || work === "arguments";
     this.#announcedBytes = 0;
+    this.#isBulk = false;
+  }
+
+  #limitElements({ work, written, reply }: Cost, { clusterVersion = 1 }: Loaded): void {
+    if (this.isOutsideLog) this.maxElements = Math.min(MAX_ELEMENTS, ofProcess.maxReadElements);
+    else if (clusterVersion < SINCE.heldMemory || !this.#refuses) this.maxElements = MAX_ELEMENTS;
+    else {
+      this.#isBulk = written !== "nothing" && (work === "linear" || work === "operands");
+      const left = MAX_LOGGED_ELEMENTS - (reply === "values" ? this.#replyElements : 0);
+      const room = left - (this.#isBulk ? this.#changed + this.#changedByOthers : 0);
+      // Ordinary pops must not fail because of a large write beside them.
+      this.maxElements =
+        written === "collection" ? Math.max(0, room >> 1) : Math.max(this.#isBulk ? PIECE : 0, room);
+      if (this.#isInScript && reply === "values")
+        this.maxElements = Math.min(this.maxElements, MAX_SCRIPT_ELEMENTS);
+    }
   }
 
   #answer({ reply: size, written }: Cost, reply: Reply): Reply {
+    // As the meter's refusal, this fails a prepared transaction, whose commit would otherwise do the write.
+    if (this.#isBulk && (reply === COLLECTION_TOO_LARGE || reply === COUNT_TOO_LARGE))
+      return this.#refuse(
+        this.#changedByOthers > 0 ? ENTRY_HAS_NO_ROOM : new Failure(`${reply.message}. ${WRITE_LIMITS}`),
+      );
     if (size === "small") return reply;
     const before = this.#entryBytes;
     this.#countReply(reply);
@@ -414,6 +465,11 @@ export class Meter implements RecordWriter, Account {
 
   #change(id: string, bytes: number): void {
     this.#mayStop = false;
+    if (this.#isBulk) {
+      const weight = this.#written === "collection" ? 2 : 1;
+      this.#changed += weight;
+      this.#entryChanged += weight;
+    }
     if (this.#large !== null && this.#large.id === id) this.#large = null;
     this.charge(1 + stepsOfName(id.length) + stepsOfBytes(bytes));
   }
@@ -469,7 +525,13 @@ export function withoutPause<T>(compute: () => T): T | Failure {
   };
   const outer = running.account;
   // The shards have bounded what they answered, and the reply is made of that.
-  running.account = { isPieceFull: false, charge, expect, expectReply: () => undefined };
+  running.account = {
+    isPieceFull: false,
+    maxElements: MAX_ELEMENTS,
+    charge,
+    expect,
+    expectReply: () => undefined,
+  };
   try {
     return compute();
   } catch (error) {

@@ -39,6 +39,8 @@ export const timeAsNew = (frequency: number, lastUse: number, now: number): numb
     : now - ((now - lastUse) % DECAY_MS) + (frequency - FIRST_FREQUENCY) * DECAY_MS;
 
 export class KeyUses {
+  /** The wall-clock time of the last read whose keys were not noted. */
+  untrackedAt = 0;
   /** 0 marks a free slot. */
   #hashes = new Uint32Array(0);
   #orders = new Float64Array(0);

@@ -48,7 +48,10 @@ export interface Scope {
   /**
    * The same information from the shard's own log, since the catalog that gave `others` may have been stale.
    */
-  readonly handedOver?: { stateOfId(key: string): PrefixState | undefined };
+  readonly handedOver?: {
+    readonly states: ReadonlyMap<string, PrefixState>;
+    stateOfId(key: string): PrefixState | undefined;
+  };
   /** Once slots move, the shard's own log says which it has, in place of `shard` and `shards`. */
   readonly slots?: Pick<Ownership, "takesWrites" | "takesAllWrites" | "phase" | "imported" | "purged">;
   readonly shard: number;
@@ -69,6 +72,8 @@ export interface Scope {
   /** The outcome lists the keys that the script has changed. */
   readonly listsChanges?: boolean;
   readonly facts?: OutsideFacts;
+  /** A restore has closed some keys of the shard. It counts only from cluster version 13 on. */
+  readonly hasClosedKeys?: boolean;
 }
 
 /**
@@ -97,12 +102,13 @@ const TRANSIENT = 2;
 const REPEATABLE = 4;
 const LISTS_CHANGES = 8;
 const KEY_GROUP = 16;
+const CLOSED_KEYS = 32;
 /** Flags of a scope are below this. */
-export const FLAG_VALUES = 32;
+export const FLAG_VALUES = 64;
 
 export type ScopeFlags = Pick<
   Scope,
-  "mayPublish" | "isTransient" | "isRepeatable" | "listsChanges" | "isKeyGroup"
+  "mayPublish" | "isTransient" | "isRepeatable" | "listsChanges" | "isKeyGroup" | "hasClosedKeys"
 >;
 
 export const flagsOf = ({
@@ -111,12 +117,14 @@ export const flagsOf = ({
   isRepeatable,
   listsChanges,
   isKeyGroup,
+  hasClosedKeys,
 }: ScopeFlags): number =>
   (mayPublish ? MAY_PUBLISH : 0) |
   (isTransient === true ? TRANSIENT : 0) |
   (isRepeatable === true ? REPEATABLE : 0) |
   (listsChanges === true ? LISTS_CHANGES : 0) |
-  (isKeyGroup === true ? KEY_GROUP : 0);
+  (isKeyGroup === true ? KEY_GROUP : 0) |
+  (hasClosedKeys === true ? CLOSED_KEYS : 0);
 
 /** Facts follow an encoded scope as a second line, which may be empty, and `publishesTo` as a third, in JSON. */
 export function withFacts(
@@ -155,6 +163,7 @@ function scopeOf(text: string): Scope {
     isRepeatable: (Number(words[4]) & REPEATABLE) !== 0,
     listsChanges: (Number(words[4]) & LISTS_CHANGES) !== 0,
     isKeyGroup: (Number(words[4]) & KEY_GROUP) !== 0,
+    hasClosedKeys: (Number(words[4]) & CLOSED_KEYS) !== 0,
     ...(patterns !== undefined && { publishesTo: JSON.parse(patterns) as string[] }),
     ...(facts !== "" && { facts: JSON.parse(facts) as OutsideFacts }),
     others: words.slice(5),

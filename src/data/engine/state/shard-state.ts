@@ -7,7 +7,7 @@ import { fnv1a } from "../../../core/encoding/fnv.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import type { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
-import type { CommandContext, CommandSpec } from "../contract.ts";
+import type { CommandContext } from "../contract.ts";
 import { ExpiringKeys } from "./expiring-keys.ts";
 import { keySpaceOf, expirySpaceOf } from "../records/header.ts";
 import { KeyUses } from "./key-uses.ts";
@@ -111,8 +111,6 @@ export class ShardState {
   readonly longScripts = new Map<string, { left: number; skipped: number }>();
   /** Hears of reads outside the log, which only this replica sees, if eviction depends on them. */
   onServed: ((key: string) => void) | undefined;
-  /** Hears of the commands that scripts run in a workspace. */
-  onScriptCommand: ((spec: CommandSpec) => void) | undefined;
   #scratch: ShardState | null = null;
   /** For each class of keys: the number of the command that last removed one of them. */
   readonly #removals = new Float64Array(REMOVAL_CLASSES);

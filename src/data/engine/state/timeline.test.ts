@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { Shard } from "../../data.testkit.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { READS_NOT_TRACKED } from "../../commands/object.ts";
+import { call, Shard } from "../../data.testkit.ts";
+import { evaluate, failure } from "../../scripts/scripts.testkit.ts";
 import { Timeline } from "./timeline.ts";
 
 test("dates any command to within a second, however many there were", () => {
@@ -13,14 +16,21 @@ test("dates any command to within a second, however many there were", () => {
   expect(timeline.timeOf(1)).toBe(0);
 });
 
-test("OBJECT IDLETIME is the time since the key was changed", () => {
+test("OBJECT IDLETIME is the time since the key was changed, unless it may have been read since", () => {
   const shard = new Shard();
   const start = shard.time;
+  const idle = (key: string): Reply => shard.read(call("object", "idletime", key), shard.time);
   shard.run("set", "a", 1);
   shard.time = start + 10_000;
   shard.run("set", "b", 1);
   shard.time = start + 25_000;
   shard.run("set", "c", 1);
-  expect(["a", "b", "c"].map((key) => shard.run("object", "idletime", key))).toEqual([25, 15, 0]);
-  expect(shard.run("object", "idletime", "d")).toBeNull();
+  expect(["a", "b", "c", "d"].map(idle)).toEqual([25, 15, 0, null]);
+  for (const read of [call("get", "a"), call(".hscan", "b", "", 1, "")]) {
+    shard.read(read, (shard.time += 5000));
+    expect(idle("c")).toBe(READS_NOT_TRACKED);
+    shard.run("set", "c", 2);
+    expect(idle("c")).toBe(0);
+  }
+  expect(evaluate(shard, "return redis.call('object', 'idletime', 'c')")).toEqual(failure(/different reads/));
 });

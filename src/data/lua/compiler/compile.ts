@@ -18,7 +18,7 @@ import {
   reserve,
 } from "../runtime/operators.ts";
 import { waits } from "../runtime/routines.ts";
-import { allocate, charge, vm } from "../runtime/state.ts";
+import { allocate, charge, keeper, keeping, keepLocals, vm } from "../runtime/state.ts";
 import { type LuaFunction, LuaError } from "../runtime/table.ts";
 import { NOTHING } from "../runtime/values.ts";
 import { Parser } from "./parser.ts";
@@ -51,6 +51,9 @@ const RUNTIME = {
   first,
   field,
   index,
+  keeper,
+  keeping,
+  keepLocals,
   length,
   less,
   lessOrEqual,
@@ -67,7 +70,7 @@ const RUNTIME = {
 const WORDS = [
   ...Object.keys(RUNTIME),
   ..."break else false for function if let return true typeof undefined var yield Infinity".split(" "),
-  ..."K S F T V globals push words number [rutb]\\d+".split(" "),
+  ..."K S F T V globals push words number [rutbh]\\d+".split(" "),
 ];
 /** A second line of defence: matches any word, string or character that the compiler never emits. */
 const FOREIGN = new RegExp(

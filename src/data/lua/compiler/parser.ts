@@ -40,7 +40,14 @@ export class Parser {
     const body = this.#block();
     this.#tokens.expect("<eof>");
     const varargs = { arg: undefined, inTable: false };
-    return { kind: "function", parameters: [], varargs, slots: this.#scope.slots, body };
+    return {
+      kind: "function",
+      parameters: [],
+      varargs,
+      slots: this.#scope.slots,
+      kept: this.#scope.kept,
+      body,
+    };
   }
 
   #descend(): void {
@@ -174,7 +181,7 @@ export class Parser {
       tokens.close("end", "function", line);
       this.#scope = outer;
       const varargs = arg && { arg, inTable: !scope.usesVarargs };
-      return { kind: "function", parameters, varargs, slots: scope.slots, body };
+      return { kind: "function", parameters, varargs, slots: scope.slots, kept: scope.kept, body };
     });
   }
 
@@ -332,6 +339,8 @@ class Scope {
   usesVarargs = false;
   loops = 0;
   slots = 0;
+  readonly kept = new Set<Variable>();
+  readonly #outer: Scope | undefined;
   readonly #lexer: Lexer;
   readonly #line: number;
   readonly #active: Variable[] = [];
@@ -342,6 +351,7 @@ class Scope {
   constructor(lexer: Lexer, line = 0, outer?: Scope) {
     this.#lexer = lexer;
     this.#line = line;
+    this.#outer = outer;
     this.#chunk = outer === undefined ? { visible: new Map(), declared: 0 } : outer.#chunk;
   }
 
@@ -369,8 +379,15 @@ class Scope {
     if (variable === undefined) return { kind: "global", name, line };
     if (this.#active[variable.slot] === variable) return { kind: "local", variable };
     variable.captured = true;
+    this.#keep(variable);
     if (this.#upvalues.add(variable).size > MAX_UPVALUES) this.#tooMany(`${MAX_UPVALUES} upvalues`);
     return { kind: "upvalue", variable };
+  }
+
+  #keep(variable: Variable): void {
+    if (this.#active[variable.slot] === variable || this.kept.has(variable)) return;
+    this.kept.add(variable);
+    if (this.#outer !== undefined) this.#outer.#keep(variable);
   }
 
   #tooMany(what: string): never {

@@ -19,17 +19,21 @@ export class FunctionCompiler {
   readonly #out: FunctionWriter;
   readonly #expressions: Expressions;
 
-  constructor(chunk: JavaScriptWriter) {
+  /** The number of functions around it. */
+  readonly #level: number;
+
+  constructor(chunk: JavaScriptWriter, level = 0) {
+    this.#level = level;
     const out = (this.#out = new FunctionWriter(chunk));
     this.#expressions = new Expressions(out, (node) => {
       const name = out.temporary();
       out.emit(`${name}=`, 1, CLOSURE_BYTES);
-      new FunctionCompiler(chunk).write(node);
+      new FunctionCompiler(chunk, level + 1).write(node);
       return name;
     });
   }
 
-  write({ parameters, varargs, slots, body }: FunctionBody): void {
+  write({ parameters, varargs, slots, kept, body }: FunctionBody): void {
     const out = this.#out;
     const { lines } = out.chunk;
     const head = lines.push("") - 1;
@@ -41,9 +45,17 @@ export class FunctionCompiler {
       out.emit("return NOTHING;", slots >> 3);
     });
     const names = [...parameters.map(({ slot }) => `r${slot}`), ...(varargs ? ["...V"] : [])];
-    lines[head] =
-      `function${out.chunk.isResumable ? "*" : ""}(${names.join()}){${out.prologue(parameters.length, slots)}`;
-    lines.push("};");
+    // V8 lets a closure keep all variables of the call that made it, since that call's keeper refers to them.
+    const outer = this.#level === 0 ? [] : [`h${this.#level - 1}`, ...[...kept].map(nameOf)];
+    const prologue = out.prologue(
+      parameters.length,
+      slots,
+      `h${this.#level}`,
+      varargs ? [...outer, "V"] : outer,
+    );
+    const { isResumable } = out.chunk;
+    lines[head] = `${isResumable ? "keeping(function*" : "function"}(${names.join()}){${prologue}`;
+    lines.push(isResumable ? `},()=>[${outer.join()}]);` : "};");
   }
 
   #statements(block: Block): void {

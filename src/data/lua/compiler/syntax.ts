@@ -15,6 +15,8 @@ export interface FunctionBody {
   /** For a function that takes `...`: its implicit `arg`, and whether that holds the arguments. */
   readonly varargs: { readonly arg: Variable | undefined; readonly inTable: boolean } | undefined;
   readonly slots: number;
+  /** The variables of outer functions that it or its inner functions use. */
+  readonly kept: ReadonlySet<Variable>;
   readonly body: Block;
 }
 

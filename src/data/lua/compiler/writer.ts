@@ -4,7 +4,7 @@
  *
  *   K   strings    S   sites             F   the frame    V   varargs
  *   r0  local      u0  captured local    t0  temporary    b0  label
- *   T   what a call returned, in the resumable form
+ *   T   what a call returned, and h0 the keeper of its variables (`runtime/census.ts`): in the resumable form
  */
 import type { Origin, Site } from "../runtime/state.ts";
 import { SHORT_STRING, LuaError } from "../runtime/table.ts";
@@ -96,6 +96,9 @@ export class FunctionWriter {
   declare(variable: Variable, code: string): void {
     if (variable.captured) this.emit(`let ${nameOf(variable)}=${code};`, 1, CAPTURED_BYTES);
     else this.emit(`${nameOf(variable)}=${code};`);
+    // The function's keeper is outside the variable's block, and reaches it through the slot, which is unused.
+    if (variable.captured && this.chunk.isResumable)
+      this.chunk.lines.push(`r${variable.slot}=keeper(()=>[${nameOf(variable)}]);`);
   }
 
   /** The first two arguments of a function of the runtime. */
@@ -138,14 +141,16 @@ export class FunctionWriter {
     outer.steps++;
   }
 
-  /** Declarations and frame, once the body is written. */
-  prologue(parameters: number, slots: number): string {
+  /** Declarations and frame, once the body is written. `kept`: what else its calls keep alive. */
+  prologue(parameters: number, slots: number, keeper: string, kept: readonly string[]): string {
     // Arguments stand in registers and on the stack; optimised code spills more the longer it is.
     const registers = slots + this.#temporaries + 2 * this.#longestCall + this.#deepest;
     const names = [`F=enter(S,${FRAME_WORDS + registers + Math.min(this.#size >> 2, 1000)})`];
-    for (let slot = parameters; slot < slots; slot++) names.push(`r${slot}`);
-    for (let i = 0; i < this.#temporaries; i++) names.push(`t${i}`);
-    if (this.chunk.isResumable) names.push("T");
+    const variables = Array.from({ length: slots }, (_, slot) => `r${slot}`);
+    for (let i = 0; i < this.#temporaries; i++) variables.push(`t${i}`);
+    names.push(...variables.slice(parameters));
+    if (this.chunk.isResumable)
+      names.push("T", `${keeper}=keepLocals(()=>[${[...variables, ...kept].join()}])`);
     return `var ${names.join()};`;
   }
 }

@@ -12,12 +12,14 @@ import {
   type Frame,
   MAX_RESULTS,
   perRun,
+  pin,
   position,
   STACK_WORDS,
   vm,
 } from "../runtime/state.ts";
 import { READ_ONLY, type Results, type Routine, type Value, fail, LuaError } from "../runtime/table.ts";
 import {
+  copied,
   isTable,
   isTrue,
   metamethod,
@@ -50,7 +52,7 @@ const LARGEST_UNSIGNED = (1n << 64n) - 1n;
 const COLLECTOR_OPTIONS = ["collect", "count", "step", "stop", "restart", "setpause", "setstepmul"];
 
 /** Tables and functions are numbered in the order in which a run prints them. */
-const addresses = perRun(() => new Map<Value, string>());
+const addresses = perRun(() => ({ count: 0, texts: new WeakMap<object, string>() }));
 
 function tostring(...args: Value[]): Value {
   const value = checkAny(args, 0);
@@ -61,11 +63,15 @@ function tostring(...args: Value[]): Value {
   if (typeof value === "boolean") return String(value);
   const handler = metamethod(value, "__tostring");
   if (handler !== undefined) return call(handler, [value])[0];
+  return addressOf(value as object);
+}
+
+function addressOf(value: object): Value {
   const known = addresses();
-  allocate(160);
-  if (!known.has(value))
-    known.set(value, `${typeOf(value)}: 0x${(known.size + 1).toString(16).padStart(8, "0")}`);
-  return known.get(value);
+  (known.texts.has(value) ? allocate : pin)(160);
+  if (!known.texts.has(value))
+    known.texts.set(value, `${typeOf(value as Value)}: 0x${(++known.count).toString(16).padStart(8, "0")}`);
+  return known.texts.get(value);
 }
 
 /** As C's `strtoul`. */
@@ -137,10 +143,10 @@ function load(read: () => string, name: string): Results {
   try {
     const source = read();
     charge(COMPILE_STEPS + COMPILE_STEPS_PER_BYTE * source.length);
-    allocate(COMPILED_BYTES_PER_BYTE * (20 + source.length));
+    pin(COMPILED_BYTES_PER_BYTE * (20 + source.length));
     checkStack(STACK_WORDS / 4);
     const form = vm.isResumable ? "resumable" : "direct";
-    return compile(source, chunkName(name, 60), form, chunkName(name, 80));
+    return compile(source, copied(chunkName(name, 60)), form, chunkName(name, 80));
   } catch (error) {
     return [undefined, caught(error, frame).value];
   }

@@ -7,6 +7,7 @@ import {
   charge,
   checkStack,
   type Frame,
+  keeping,
   LuaLimit,
   perRun,
   position,
@@ -19,6 +20,8 @@ import { type Arguments, badArgument, type Library } from "./arguments.ts";
 import { caught } from "./base.ts";
 
 const COROUTINE_BYTES = 1024;
+/** For a census, which weighs each of these like a function. */
+const OWN_PARTS = Array.from({ length: 8 }, () => ({}));
 const SWITCH_STEPS = 40;
 /** The JavaScript stack that lies between a coroutine and the one that resumed it. */
 const RESUME_WORDS = 240;
@@ -39,6 +42,7 @@ class Coroutine {
 
   constructor(body: Value) {
     this.#body = body;
+    keeping(this.thread, () => [this.#body, this.#stack?.roots, OWN_PARTS]);
   }
 
   /** Returns what it yields or returns, or its error. */
@@ -112,12 +116,13 @@ function* suspend(values: Arguments): Routine {
 
 export const COROUTINE: Library = {
   create: (...args) => create(args).thread,
-  resume: (...args) => resume(coroutineOf(args), args.slice(1)),
+  resume: (...args) => keeping(resume(coroutineOf(args), args.slice(1)), () => args),
   running: () => running().coroutine?.thread,
   status: (...args) => coroutineOf(args).status,
   wrap(...args): LuaFunction {
     const coroutine = create(args);
-    return (...values) => resumeWrapped(coroutine, values);
+    const read = (): Value[] => [coroutine.thread];
+    return keeping((...values: Value[]) => keeping(resumeWrapped(coroutine, values), read), read);
   },
   yield(...values) {
     if (running().coroutine === undefined) throw new LuaError(ACROSS_BOUNDARY);

@@ -3,7 +3,7 @@ import { startCall } from "../runtime/callbacks.ts";
 import { first } from "../runtime/calls.ts";
 import { lookUp } from "../runtime/operators.ts";
 import { suspendable, waits } from "../runtime/routines.ts";
-import { allocate, charge, MAX_RESULTS, STRING_BYTES } from "../runtime/state.ts";
+import { allocate, charge, keeping, MAX_RESULTS, STRING_BYTES } from "../runtime/state.ts";
 import { type LuaFunction, type Results, type Routine, type Value, fail } from "../runtime/table.ts";
 import { isTable, isTrue, NOTHING, slice, toText, typeOf } from "../runtime/values.ts";
 import { type Arguments, badArgument, checkInt, checkLong, checkString, type Library } from "./arguments.ts";
@@ -52,11 +52,12 @@ function gmatch(...args: Value[]): LuaFunction {
   allocate(ITERATOR_BYTES + 16 * pattern.length);
   const matcher = new Matcher(text, pattern);
   let from = 0;
-  return () => {
+  const next: LuaFunction = () => {
     if (!matcher.search(from, false)) return NOTHING;
     from = Math.max(matcher.end, matcher.start + 1);
     return matcher.captures(1);
   };
+  return keeping(next, () => [text, pattern]);
 }
 
 function expand(out: TextBuilder, template: string, matcher: Matcher): void {

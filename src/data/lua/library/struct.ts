@@ -100,8 +100,7 @@ function pack(...args: Value[]): string {
   args.push(undefined);
   for (let i = 1; format.next();) {
     out.add(
-      "\0".repeat(format.padding(out.text.length)) +
-        (format.option === "x" ? "\0" : packField(format, args, i++)),
+      "\0".repeat(format.padding(out.length)) + (format.option === "x" ? "\0" : packField(format, args, i++)),
     );
   }
   return out.text;

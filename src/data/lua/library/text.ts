@@ -1,13 +1,37 @@
 /** Strings as the libraries build and read them. */
-import { allocate, charge, STRING_BYTES } from "../runtime/state.ts";
+import { flattened } from "../runtime/census.ts";
+import { allocate, charge, hold, holdsTooMuch, STRING_BYTES, vm } from "../runtime/state.ts";
+import { copied, partOf } from "../runtime/values.ts";
 
-/** Charges for each piece before it is added. V8 keeps a node for each until the string is read. */
+const PIECES_PER_RUN = 1024;
+
+/** Charges for each piece before it is added. V8 keeps a node for each until the string is read, so runs of them are. */
 export class TextBuilder {
-  text = "";
+  #earlier = "";
+  #run = "";
+  #pieces = 0;
+  #longestPiece = 0;
+
+  get length(): number {
+    return this.#earlier.length + this.#run.length;
+  }
+
+  /** A piece may be a substring of anything. A census frees joined pieces from their sources, but not a single one. */
+  get text(): string {
+    const text = this.#earlier + this.#run;
+    return text.length === this.#longestPiece ? copied(text) : text;
+  }
 
   add(piece: string): void {
     allocate(STRING_BYTES + piece.length);
-    this.text += piece;
+    // No census sees a text that is being built.
+    if (this.length > (vm.options?.heldBytes ?? Infinity)) holdsTooMuch();
+    this.#run += piece;
+    if (piece.length > this.#longestPiece) this.#longestPiece = piece.length;
+    if (++this.#pieces % PIECES_PER_RUN !== 0) return;
+    this.#earlier += flattened(this.#run);
+    this.#run = "";
+    hold(-STRING_BYTES * PIECES_PER_RUN);
   }
 }
 
@@ -15,7 +39,7 @@ export class TextBuilder {
 export function untilZero(text: string): string {
   charge(text.length >> 6);
   const end = text.indexOf("\0");
-  return end < 0 ? text : text.slice(0, end);
+  return end < 0 ? text : partOf(text, 0, end);
 }
 
 const PIECE_BYTES = 512;

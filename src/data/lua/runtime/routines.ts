@@ -4,7 +4,7 @@
  * list instead of on JavaScript's stack, so suspending them costs the same at any depth.
  */
 import { makeTailCall, PENDING, tailCallParent } from "./calls.ts";
-import { type Frame, vm } from "./state.ts";
+import { type Frame, type Keeping, vm } from "./state.ts";
 import { LuaTable, type Results, type Routine, type Value, LuaError } from "./table.ts";
 
 export const ACROSS_BOUNDARY = "attempt to yield across metamethod/C-call boundary";
@@ -58,6 +58,11 @@ export class CallStack {
     this.next = first;
   }
 
+  /** What a census starts from. */
+  get roots(): readonly unknown[] {
+    return [...this.#routines, this.next];
+  }
+
   /** Runs until the outermost call returns, or an interruption. `error` is thrown where it was suspended. */
   advance(error?: LuaError): Results | StackPause {
     const routines = this.#routines;
@@ -93,6 +98,7 @@ export class CallStack {
   /** Removes the routine from the stack if it returns or throws. */
   #resume(routine: Routine, value: Results, error: LuaError | undefined): IteratorResult<unknown, Results> {
     this.#routines.pop();
+    vm.routine = routine as Keeping;
     const step = error === undefined ? routine.next(value) : routine.throw(error);
     if (step.done !== true) this.#routines.push(routine);
     return step;

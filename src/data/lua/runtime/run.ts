@@ -20,12 +20,13 @@ export function open(options: RunOptions): void {
   vm.globals = options.globals;
   vm.steps = options.steps | 0;
   vm.bytes = options.memoryBytes | 0;
+  vm.floor = vm.bytes - (options.heldBytes ?? vm.bytes);
 }
 
 export function close(): void {
-  vm.options = vm.globals = vm.scratch = vm.uncopied = undefined;
+  vm.options = vm.globals = vm.scratch = vm.uncopied = vm.routine = undefined;
   vm.isResumable = false;
-  vm.laterSteps = vm.pauseAt = 0;
+  vm.laterSteps = vm.pauseAt = vm.floor = vm.pinnedBytes = 0;
   vm.stackWords = STACK_WORDS;
   vm.frame = ROOT;
 }

@@ -47,12 +47,39 @@ export interface RunSettings {
   readonly steps: number;
   /** All allocations of the run count, including garbage. */
   readonly memoryBytes: number;
+  /** A limit on what it holds at one time. Only a resumable run finds out what it has let go of (`census.ts`). */
+  readonly heldBytes?: number | undefined;
   readonly seed?: number;
   /** A long result of `..` is charged when it is first read, and so not at all if it is only appended to. */
   readonly defersCopies?: boolean;
   /** `cjson` and `cmsgpack` write string keys in Redis' order, instead of the order of insertion. */
   readonly encodesInHashOrder?: boolean;
 }
+
+/** Tells a census what the JavaScript variables of a call, a closure or a library's object refer to. */
+export class Keeper {
+  readonly read: () => readonly unknown[];
+  /** Of the last census that came here. */
+  mark = 0;
+
+  constructor(read: () => readonly unknown[]) {
+    this.read = read;
+  }
+}
+
+export interface Keeping {
+  keeper?: Keeper;
+}
+
+export const keeper = (read: Keeper["read"]): Keeper => new Keeper(read);
+
+export function keeping<T extends object>(owner: T, read: Keeper["read"]): T {
+  (owner as Keeping).keeper = new Keeper(read);
+  return owner;
+}
+
+/** The first act of a call in the resumable form. */
+export const keepLocals = (read: Keeper["read"]): Keeper => (vm.routine!.keeper = new Keeper(read));
 
 export interface State {
   options: RunSettings | undefined;
@@ -65,7 +92,14 @@ export interface State {
   laterSteps: number;
   /** The piece should end once `steps` is below this. */
   pauseAt: number;
+  /** What it may still allocate. */
   bytes: number;
+  /** With fewer `bytes` than this, it may hold more than `heldBytes`. */
+  floor: number;
+  /** What it holds for good, where no census looks. */
+  pinnedBytes: number;
+  /** The routine that was resumed last. */
+  routine: Keeping | undefined;
   /** By length: how many results of `..` have not been charged yet. */
   uncopied: Map<number, number> | undefined;
   /** The stack that the current coroutine may use. */
@@ -83,6 +117,9 @@ export const vm: State = {
   laterSteps: 0,
   pauseAt: 0,
   bytes: 0,
+  floor: 0,
+  pinnedBytes: 0,
+  routine: undefined,
   uncopied: undefined,
   stackWords: STACK_WORDS,
   frame: ROOT,
@@ -99,7 +136,7 @@ export function perRun<T>(create: () => T): () => T {
 }
 
 export class LuaLimit extends Error {
-  readonly limit: "steps" | "piece" | "memory" | "depth";
+  readonly limit: "steps" | "piece" | "memory" | "held" | "depth";
 
   constructor(limit: LuaLimit["limit"], message: string) {
     super(message);
@@ -126,8 +163,30 @@ export function charge(steps: number): void {
 
 export function allocate(bytes: number): void {
   if (bytes > vm.bytes) exhausted("memory");
-  else vm.bytes -= bytes | 0;
+  else if ((vm.bytes -= bytes | 0) < vm.floor) holdsTooMuch();
   charge(bytes >> 4);
+}
+
+export function holdsTooMuch(): never {
+  throw new LuaLimit("held", `the script held more than ${vm.options!.heldBytes} bytes`);
+}
+
+/** Counts bytes only towards `heldBytes`, until the next census. Negative: they were let go of. */
+export function hold(bytes: number): void {
+  if (vm.options?.heldBytes !== undefined && vm.bytes < (vm.floor += bytes)) holdsTooMuch();
+}
+
+/** A copy that is made only for the census' sake is no allocation of the script. It brings the next census as near as one. */
+export function holdCopy(bytes: number): void {
+  hold(bytes);
+  charge(bytes >> 8);
+  if (vm.pauseAt > 0) vm.pauseAt += bytes >> 4;
+}
+
+/** Allocates what a census would not find. */
+export function pin(bytes: number): void {
+  allocate(bytes);
+  vm.pinnedBytes += bytes;
 }
 
 /**

@@ -36,12 +36,14 @@ export class LuaTable {
   /** The values of 1 to `length`. The last is never nil, and `length + 1` is never among the entries. */
   readonly array: Value[];
   /** Keys and values in turn. A cleared key stays until an insertion, as a traversal may stand on it. */
-  private entries = NO_ENTRIES;
+  entries = NO_ENTRIES;
   private positions: Map<Value, number> | undefined = undefined;
   private hasGrown = false;
   private cleared = 0;
   /** The highest index that was cleared at the end of the array part: a traversal may stand on those too. */
   private trimmed = 0;
+  /** Of the last census that came here. */
+  mark = 0;
 
   constructor(array: Value[] = []) {
     allocate(TABLE_BYTES + SLOT_BYTES * array.length);
@@ -57,6 +59,13 @@ export class LuaTable {
 
   get length(): number {
     return this.array.length;
+  }
+
+  /** Without the values that it refers to. */
+  get bytes(): number {
+    const slots = Math.max(this.array.length, this.trimmed);
+    const ofArray = SLOT_BYTES * slots + (this.hasGrown ? FIRST_GROWTH_BYTES - SLOT_BYTES : 0);
+    return TABLE_BYTES + ofArray + (ENTRY_BYTES / 2) * this.entries.length;
   }
 
   get hasOnlyArray(): boolean {

@@ -1,6 +1,6 @@
 /** Types, conversions and metatables of values. */
 import { formatNumber, parseNumber } from "./number-text.ts";
-import { allocate, charge, currentSite, payForReading, STRING_BYTES } from "./state.ts";
+import { allocate, charge, currentSite, holdCopy, payForReading, STRING_BYTES, vm } from "./state.ts";
 import { type LuaFunction, LuaTable, type Value, fail } from "./table.ts";
 
 export const NOTHING: readonly Value[] = [];
@@ -53,10 +53,25 @@ export function newString(text: string): string {
   return text;
 }
 
-/** A substring shares the bytes of its source. */
+/** The same text, sharing no bytes with a longer one. A direct run is short, and has no census that could overlook those. */
+export function copied(text: string): string {
+  return vm.isResumable && vm.options?.heldBytes !== undefined ? ` ${text}`.slice(1) : text;
+}
+
+/**
+ * A substring shares the bytes of its source, and keeps them all. So under `heldBytes` it is a copy if a power of two lies
+ * between their lengths. Then no part, nor a part of a part, keeps twice its length.
+ */
+export function partOf(text: string, start: number, end: number): string {
+  const part = text.slice(start, end);
+  if (vm.options?.heldBytes === undefined || Math.clz32(part.length) === Math.clz32(text.length)) return part;
+  holdCopy(part.length);
+  return copied(part);
+}
+
 export function slice(text: string, start: number, end: number): string {
   allocate(STRING_BYTES);
-  return text.slice(start, end);
+  return partOf(text, start, end);
 }
 
 export function metatableOf(value: Value): LuaTable | undefined {

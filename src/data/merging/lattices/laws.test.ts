@@ -22,9 +22,20 @@ lawsOf({
 
 lawsOf({
   lattice: causal("counters by key", dotMap(counterStores)),
-  operations: fc.record({ key: fc.constantFrom("k", "l"), by: fc.option(amount) }),
-  mutate: (state, replica, { key, by }) =>
+  operations: fc.record({
+    key: fc.constantFrom("k", "l"),
+    by: fc.option(amount),
+    began: fc.nat(3),
+    after: fc.nat(3),
+  }),
+  mutate: (state, replica, { key, by, began, after }) =>
     by === null
       ? remove(counterStores, state, key)
-      : change(counterStores, state, replica, key, counting(by)),
+      : change(
+          counterStores,
+          state,
+          replica,
+          key,
+          counting(by, true, { began, after: Math.min(began, after) }),
+        ),
 });

@@ -8,7 +8,7 @@
  */
 import { CodecError } from "../../../core/bytes.ts";
 import type { Dot } from "../../../core/lattices/causal-context.ts";
-import { counts } from "../../../core/lattices/encoding.ts";
+import { counts, readPositive } from "../../../core/lattices/encoding.ts";
 import { lattice } from "../../../core/lattices/lattice.ts";
 import {
   addAmounts,
@@ -37,7 +37,17 @@ interface Removal extends Amounts {
   readonly until: number;
 }
 
-export interface Subtotal extends Amounts {
+/** Which life of an expiring counter an addition belongs to (`current` in cells.ts). Milliseconds since 1970. */
+export interface Lifetime {
+  /** When the earliest count that the addition saw began. 0: not recorded, so that only a removal ends it. */
+  readonly began: number;
+  /** What began before this had expired by then. */
+  readonly after: number;
+}
+
+const NO_LIFETIME: Lifetime = { began: 0, after: 0 };
+
+export interface Subtotal extends Amounts, Lifetime {
   /** The counter of the run's first dot; 0: this is the first. */
   readonly since: number;
   readonly removal: Removal;
@@ -51,24 +61,36 @@ const isLater = (one: Removal, other: Removal): boolean =>
 /** Whether the subtotal has the form that releases before 0.4.0 know. */
 const isPlain = ({ since, removal }: Subtotal): boolean => since === 0 && removal.upTo === 0;
 
+/** A run and a removal of 0, which no subtotal without a lifetime has after `ESCAPE`. */
+const WITH_LIFETIME = Uint8Array.of(0, 0);
+
 const subtotals = lattice<Subtotal>({
   name: "subtotal",
-  bottom: { added: 0, taken: 0, since: 0, removal: NO_REMOVAL },
+  bottom: { added: 0, taken: 0, since: 0, removal: NO_REMOVAL, ...NO_LIFETIME },
   join: (left, right) => ({
     added: greatestAmount.join(left.added, right.added),
     taken: greatestAmount.join(left.taken, right.taken),
     since: Math.max(left.since, right.since),
     removal: isLater(right.removal, left.removal) ? right.removal : left.removal,
+    began: Math.max(left.began, right.began),
+    after: Math.max(left.after, right.after),
   }),
   leq: (left, right) =>
     left.added <= right.added &&
     left.taken <= right.taken &&
     left.since <= right.since &&
+    left.began <= right.began &&
+    left.after <= right.after &&
     !isLater(left.removal, right.removal),
   encode(writer, subtotal) {
-    const { since, removal } = subtotal;
-    if (!isPlain(subtotal)) {
+    const { since, removal, began, after } = subtotal;
+    if (began > 0) {
       writer.raw(ESCAPE);
+      writer.raw(WITH_LIFETIME);
+      writer.varint(began);
+      writer.varint(after);
+    } else if (!isPlain(subtotal)) writer.raw(ESCAPE);
+    if (began > 0 || !isPlain(subtotal)) {
       writer.varint(since);
       writer.varint(removal.upTo);
     }
@@ -83,15 +105,21 @@ const subtotals = lattice<Subtotal>({
   decode(reader) {
     const { decode: amount } = greatestAmount;
     const added = decodeAmountOrEscape(reader);
-    if (added !== null) return { added, taken: amount(reader), since: 0, removal: NO_REMOVAL };
-    const since = counts.decode(reader);
-    const upTo = counts.decode(reader);
-    if (since + upTo === 0) throw new CodecError("a subtotal in more bytes than it needs");
+    if (added !== null)
+      return { added, taken: amount(reader), since: 0, removal: NO_REMOVAL, began: 0, after: 0 };
+    let [since, upTo, began, after] = [counts.decode(reader), counts.decode(reader), 0, 0];
+    if (since + upTo === 0) {
+      began = readPositive(reader);
+      after = counts.decode(reader);
+      since = counts.decode(reader);
+      upTo = counts.decode(reader);
+      if (after > began) throw new CodecError("a subtotal that has ended its own lifetime");
+    }
     const removal =
       upTo === 0
         ? NO_REMOVAL
         : { added: amount(reader), taken: amount(reader), upTo, until: counts.decode(reader) };
-    return { added: amount(reader), taken: amount(reader), since, removal };
+    return { added: amount(reader), taken: amount(reader), since, removal, began, after };
   },
 });
 
@@ -103,10 +131,10 @@ const runOf = ({ dot, value }: Written<Subtotal>): number => value.since || dot.
 export const isRemoved = ({ dot, value }: Written<Subtotal>): boolean => value.removal.upTo === dot.counter;
 
 function withRemoval(
-  { dot, value: { added, taken, since } }: Written<Subtotal>,
+  { dot, value: { added, taken, since, began, after } }: Written<Subtotal>,
   removal: Removal,
 ): Written<Subtotal> {
-  return { dot, value: { added, taken, since, removal } };
+  return { dot, value: { added, taken, since, removal, began, after } };
 }
 
 /** Another replica's subtotal after a removal at `now`. */
@@ -165,7 +193,11 @@ export function counterValue(store: DotFun<Subtotal>): Amount {
  * Adds `by`, which may be negative. Throws `too-large` as `addAmounts`. Without `namesRun`, a plain subtotal
  * stays plain.
  */
-export function counting(by: Amount, namesRun = true): Mutation<DotFun<Subtotal>> {
+export function counting(
+  by: Amount,
+  namesRun = true,
+  { began, after } = NO_LIFETIME,
+): Mutation<DotFun<Subtotal>> {
   return (store, dot) => {
     let { added, taken, since, removal } = subtotals.bottom;
     let replaced: readonly Dot[] = [];
@@ -179,6 +211,6 @@ export function counting(by: Amount, namesRun = true): Mutation<DotFun<Subtotal>
     }
     if (by >= 0) added = addAmounts(added, by);
     else taken = addAmounts(taken, negated(by));
-    return { store: [{ dot, value: { added, taken, since, removal } }], replaced };
+    return { store: [{ dot, value: { added, taken, since, removal, began, after } }], replaced };
   };
 }

@@ -5,13 +5,15 @@ import { readList } from "../../../core/encoding/fields.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { hasLine } from "../../commands/pops/line.ts";
 import { admitsArguments, failureOrNull, keyArg } from "../../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, ReadCommand, FindCommand } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
-import { unlessMalformed, VALUE_TOO_LARGE } from "../../engine/failures.ts";
+import { COLLECTION_TOO_LARGE, unlessMalformed, VALUE_TOO_LARGE } from "../../engine/failures.ts";
 import { readRecord, writeRecord } from "../../engine/keys/backup-pieces.ts";
-import { isCutShort, MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/keys/elements.ts";
+import { isCutShort, maxElements, NOTHING_TO_LOAD, wholeCollection } from "../../engine/keys/elements.ts";
+import { MAX_STORED_ELEMENTS } from "../../engine/limits/cost.ts";
 import {
   elementCount,
   elementSpace,
@@ -34,6 +36,9 @@ import { dataTypeOf } from "../../types/table.ts";
 const NO_READ = new Failure("ERR only a read of one key can be asked for with its version");
 const NO_PART = new Failure("ERR that is no part of a command");
 const TOO_LARGE_TO_MOVE = tooLarge("collection", " to be brought to another shard");
+const TOO_MANY_TO_MOVE = new Failure(
+  `${TOO_LARGE_TO_MOVE.message}: it has more than ${MAX_STORED_ELEMENTS} elements`,
+);
 
 /** As a part, each of these follows a DEL of its key. The two replace a collection, which is one event. */
 const REFILLS: ReadonlySet<string> = new Set(["rpush", "sadd", "zadd"]);
@@ -118,17 +123,19 @@ function* sparingOffers({ shard: { offered } }: ShardContext, remove: () => Repl
   return reply;
 }
 
-function refuseExport(collection: Header): Failure | null {
+function refuseExport(collection: Header, { clusterVersion }: ShardContext): Failure | null {
   const { whyNoExport } = dataTypeOf(headerType(collection));
   if (whyNoExport !== undefined) return whyNoExport;
-  return elementCount(collection) > MAX_ELEMENTS ? TOO_LARGE_TO_MOVE : null;
+  if (elementCount(collection) > MAX_STORED_ELEMENTS && clusterVersion >= SINCE.heldMemory)
+    return TOO_MANY_TO_MOVE;
+  return elementCount(collection) > maxElements() ? TOO_LARGE_TO_MOVE : null;
 }
 
 /** header | count varint | (id | value) × count, each with its length; null without the key. */
 function* exportKey(records: RecordReader, args: Args, context: ShardContext): Work {
   const header = findKey(records, context, keyArg(args, 0));
   if (header === undefined) return null;
-  const refusal = isCollection(header) ? refuseExport(header) : null;
+  const refusal = isCollection(header) ? refuseExport(header, context) : null;
   if (refusal !== null) return refusal;
   const elements = context.loaded[0]?.entries ?? [];
   const writer = new ByteWriter(header.length + 16);
@@ -149,6 +156,7 @@ function* importKey(records: RecordWriter, args: Args, context: ShardContext): W
   );
   if (exported instanceof Failure) return exported;
   const [source, elements] = exported;
+  if (elements.length > maxElements()) return COLLECTION_TOO_LARGE;
   const values = isCollection(source) ? elements.map(({ value }) => value) : [stringValue(source)];
   // A record of a tree holds more than a value: a page of several, or a member with its score.
   const slack =
@@ -175,7 +183,7 @@ export const transferCommands: readonly CommandSpec[] = [
     arity: 2,
     ranges(records, args, context) {
       const header = findKey(records, context, keyArg(args, 0));
-      const loads = header !== undefined && isCollection(header) && refuseExport(header) === null;
+      const loads = header !== undefined && isCollection(header) && refuseExport(header, context) === null;
       return loads ? [wholeCollection(header)] : NOTHING_TO_LOAD;
     },
     run: exportKey,

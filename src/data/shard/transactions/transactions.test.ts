@@ -167,5 +167,9 @@ test("every multi-key command can be split across shards", () => {
     (spec) => spec.script === undefined && spec.keys(["2", "a", "b"].map(bytes)).length > 1,
   );
   expect(several.length).toBeGreaterThan(15);
-  expect(several.filter(({ apart }) => apart === undefined).map(({ name }) => name)).toEqual([]);
+  expect(
+    several
+      .filter(({ apart, acrossShards }) => (apart ?? acrossShards) === undefined)
+      .map(({ name }) => name),
+  ).toEqual([]);
 });

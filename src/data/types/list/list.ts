@@ -5,7 +5,7 @@ import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
-import { openDraftOf, findCollection, MAX_ELEMENTS } from "../../engine/keys/elements.ts";
+import { openDraftOf, findCollection, maxElements } from "../../engine/keys/elements.ts";
 import type { Header } from "../../engine/records/header.ts";
 import { findKeyToWrite, storeCollection } from "../../engine/keys/keys.ts";
 import { idOf } from "../../engine/records/record-ids.ts";
@@ -53,7 +53,7 @@ export class List {
   }
 
   *slice(from: number, count: number): Work<Uint8Array[] | Failure> {
-    if (count > MAX_ELEMENTS) return COUNT_TOO_LARGE;
+    if (count > maxElements()) return COUNT_TOO_LARGE;
     const found: Uint8Array[] = [];
     let bytes = 0;
     for (const place = this.elements.at(from); found.length < count; place.move(1)) {

@@ -5,6 +5,7 @@ import {
   DEFAULT_KEEP_MS,
   DEFAULT_MAX_BACKOFF_MS,
   isFinished,
+  isInSeconds,
   LATEST_TIME,
   MAX_ADDED_JOBS,
   MAX_COUNT,
@@ -22,7 +23,7 @@ import { readName } from "./arguments.ts";
 import { checkSize, queueWrite } from "./define.ts";
 import { current } from "./due.ts";
 import { isGeneratedId, type Job, type Settings } from "./job.ts";
-import { adopt, create, lift, place, remove } from "./lifecycle.ts";
+import { adopt, create, enter, joinBehind, lift, place, reconsider, remove, supersede } from "./lifecycle.ts";
 import { dataId, type Queue } from "./queue.ts";
 
 export const SETTINGS_SYNTAX =
@@ -65,8 +66,11 @@ class Addition {
   readonly under: Addition | undefined;
   /** While parsing: children that are still to come. */
   children = 0;
+  lastChild: Addition | undefined;
   /** Once it has been added. */
   job: Job | undefined;
+  /** A job that has its place in a group already waits for this one. */
+  isAwaited = false;
 
   constructor(words: ArgumentReader, under: Addition | undefined) {
     this.data = words.bytes("JOB");
@@ -77,6 +81,8 @@ class Addition {
     if (this.replace && this.id === "") refuse("REPLACE needs an ID");
     if (this.replace && (isChild || this.children > 0)) refuse("REPLACE is not for parents and children");
     if (this.delay !== null && this.at !== null) refuse("DELAY and AT exclude each other");
+    if (isInSeconds(this.at ?? 0) && words.clusterVersion >= SINCE.timesInMilliseconds)
+      refuse("AT is milliseconds (not seconds) since 1970");
     if (under !== undefined && this.parent !== "") refuse("one of the CHILDREN cannot have another PARENT");
     if (this.optional && !isChild) refuse("only a child can be OPTIONAL");
   }
@@ -108,6 +114,7 @@ function parse(words: ArgumentReader): Addition[] {
     if (under !== undefined && --under.children === 0) parents.pop();
     const addition = new Addition(words, under);
     additions.push(addition);
+    if (under !== undefined) under.lastChild = addition;
     if (addition.children > 0) parents.push(addition);
   } while (words.accept("job"));
   if (parents.length > 0) refuse("fewer jobs follow than CHILDREN says");
@@ -128,8 +135,15 @@ function* run(queue: Queue, additions: readonly Addition[]): Work {
     const outcome = add(queue, addition);
     if (addition.under === undefined) replies.push(binaryBytes(addition.job?.id ?? addition.id), outcome);
     else if (outcome !== ADDED) refuse(`the id ${shown(addition.id)} of a child belongs to another job`);
+    if (addition.lastChild === undefined) lineUpParents(queue, addition);
   }
   return replies;
+}
+
+/** A parent joins its group after its last descendant, so that it never waits for a job that stands behind it. */
+function lineUpParents(queue: Queue, leaf: Addition): void {
+  for (let child = leaf; child.under?.lastChild === child; child = child.under)
+    if (child.under.job!.keepsPlace) reconsider(queue, child.under.job!);
 }
 
 function add(queue: Queue, addition: Addition): Status {
@@ -137,8 +151,11 @@ function add(queue: Queue, addition: Addition): Status {
   const namesake = addition.id === "" ? undefined : current(queue, addition.id);
   let parentId = addition.parent;
   let { optional } = addition;
+  /** The job whose place in its group the new one gets. */
+  let ahead: Job | undefined;
   if (namesake !== undefined) {
     if (!addition.replace) return DUPLICATE;
+    if (namesake.inGroup && queue.holdsGroups) ahead = inheritGroup(addition, namesake);
     if (namesake.token === 0) return replace(queue, namesake, addition);
     const waiting = namesake.parent === 0 ? undefined : queue.find(namesake.parent);
     if (waiting !== undefined && !isFinished(waiting.state)) {
@@ -146,19 +163,36 @@ function add(queue: Queue, addition: Addition): Status {
       optional = namesake.optional;
     }
     // A worker has seen the old data under the old idempotency key, so the new data is another job.
-    if (namesake.state === "active") {
-      namesake.isReplaced = queue.context.clusterVersion >= SINCE.replacedJobs;
-      queue.unname(namesake);
-    } else remove(queue, namesake);
+    if (namesake.state === "active") supersede(queue, namesake);
+    else if (ahead === undefined) remove(queue, namesake);
+    else queue.unname(namesake);
   }
   const parent = parentId === "" ? addition.under?.job : parentNamed(queue, parentId);
+  addition.isAwaited = addition.under?.isAwaited ?? parent?.keepsPlace ?? false;
+  if (addition.isAwaited && addition.settings.group !== "" && ahead === undefined)
+    refuse(
+      "a job in a group cannot get a further descendant with a GROUP, as they could wait for each other: " +
+        "leave out one of the groups, or add parent and CHILDREN together",
+    );
   const job = create(queue, addition.id, addition.settings, addition.data);
   addition.setDue(queue, job);
   job.optional = optional;
   if (parent !== undefined) adopt(queue, parent, job);
-  place(queue, job);
+  if (ahead !== undefined) joinBehind(queue, job, ahead);
+  if (addition.lastChild !== undefined && job.keepsPlace) enter(queue, job, "blocked");
+  else place(queue, job);
+  if (ahead !== undefined && ahead.state !== "active") remove(queue, ahead);
   addition.job = job;
   return ADDED;
+}
+
+/** A replacement that left the group would let the later jobs pass. */
+function inheritGroup({ id, settings }: Addition, namesake: Job): Job {
+  const { group } = namesake.settings;
+  settings.group ||= group;
+  if (settings.group !== group)
+    refuse(`REPLACE keeps ${shown(id)} in its group ${shown(group)}: to change that, remove the job first`);
+  return namesake;
 }
 
 function replace(queue: Queue, job: Job, addition: Addition): Status {

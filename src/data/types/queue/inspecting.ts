@@ -49,6 +49,8 @@ function describe(queue: Queue, job: Job): MapReply {
     "lease-ends-at": job.state === "active" ? job.endsAt : null,
     "finished-at": isFinished(job.state) ? job.endsAt : null,
     "idempotency-key": queue.idempotencyKeyOf(job),
+    ...(queue.holdsGroups && job.startedAt > 0 && { "started-at": job.startedAt }),
+    ...(queue.holdsGroups && job.holdsGroup && { "holds-group": 1 }),
   });
 }
 
@@ -62,6 +64,18 @@ function oldestAge({ trees, now }: Queue): number {
     oldest = Math.min(oldest, dueAt);
     rank = first.rank - dueAt + PRIORITY_STEP;
   }
+}
+
+/** Exact beyond a default lease. Below that, it can miss an older attempt that has a longer lease. */
+function oldestActive(queue: Queue): Record<string, string | number | null> {
+  const [oldest] = [queue.long, queue.trees.active]
+    .flatMap((tree) => (tree.size === 0 ? [] : queue.job(tree.first)))
+    .filter(({ startedAt }) => startedAt !== 0)
+    .sort((a, b) => a.startedAt - b.startedAt);
+  return {
+    "oldest-active-id": oldest?.id ?? null,
+    "oldest-active-age": Math.max(0, queue.now - (oldest?.startedAt ?? queue.now)),
+  };
 }
 
 /** Completed jobs up to here are forgotten, though no write has swept them yet. */
@@ -93,6 +107,7 @@ function stats(queue: Queue): Reply {
     per: queue.per,
     schedules: queue.schedules.size,
     ...Object.fromEntries(TOTALS.map((total) => [`total-${total}`, queue.totals[total]])),
+    ...(queue.holdsGroups && { "held-groups": queue.heldGroups, ...oldestActive(queue) }),
   });
 }
 
@@ -161,7 +176,8 @@ export const inspectingCommands: readonly CommandSpec[] = [
     id: 462,
     name: "queue.stats",
     syntax: "key",
-    summary: "Counts the jobs in each state, and tells totals, limits and the age of the oldest waiting job",
+    summary:
+      "Counts the jobs in each state, and tells totals, limits, held groups and the ages of the oldest jobs",
     arity: 2,
     overview: true,
     parse: noWords,

@@ -56,6 +56,15 @@ const IS_MOVED = 16;
 const GIVEN_SHIFT = 5;
 const IS_REPLACED = 128;
 
+/** In the second byte of flags, which a record has only if it needs it. */
+const KEEPS_PLACE = 1;
+const IS_HELD_BACK = 2;
+const IS_LONG = 4;
+const HAS_START = 8;
+const HAS_NAMES = 16;
+const IS_STALLED = 32;
+const HAS_STALLED_CHILDREN = 64;
+
 /** How a job was told when it is due. Versions before 5 do not note it. */
 const GIVEN = ["unknown", "delay", "moment"] as const;
 
@@ -74,6 +83,10 @@ export class Job {
   isMoved = false;
   /** While it is active, the end of its lease; afterwards, when it was completed or died. */
   endsAt = 0;
+  /** When its latest attempt began; 0: not noted. */
+  startedAt = 0;
+  /** That attempt can outlast a default lease. */
+  isLong = false;
   /** Attempts that were started and not given back. */
   attempt = 0;
   /** The token of the job's latest lease. */
@@ -81,6 +94,14 @@ export class Job {
   hasExpired = false;
   /** Newer data has taken its id while it was active, so this attempt is its last. */
   isReplaced = false;
+  /** The id that was taken from it, while it is active. */
+  formerId = "";
+  /** A job that had its id is still active. */
+  isHeldBack = false;
+  /** The name of the schedule whose run it is. */
+  schedule = "";
+  /** It has a group in which it stays while it waits for children, or descends from such a job. */
+  keepsPlace = false;
   hasResult = false;
   inGroup = false;
   /** Its neighbours in the group. */
@@ -95,6 +116,10 @@ export class Job {
   children = 0;
   /** Children that it still waits for. */
   pending = 0;
+  /** It is dead, or blocked and `waitsForDead`: only an operator can move it. Kept by `noteStall`. */
+  isStalled = false;
+  /** Among the pending ones. */
+  stalledChildren = 0;
   progress = "";
   error = "";
 
@@ -107,6 +132,14 @@ export class Job {
 
   get id(): string {
     return this.name === "" ? `@${this.number}` : this.name;
+  }
+
+  get holdsGroup(): boolean {
+    return this.isStalled && this.inGroup && this.previous === 0;
+  }
+
+  get waitsForDead(): boolean {
+    return this.pending > 0 && this.stalledChildren === this.pending;
   }
 
   /** Its place in the tree of its state. */
@@ -152,6 +185,21 @@ export class Job {
     writer.varint(this.pending);
     writer.binary(this.progress);
     writer.binary(this.error);
+    const more =
+      (this.keepsPlace ? KEEPS_PLACE : 0) |
+      (this.isHeldBack ? IS_HELD_BACK : 0) |
+      (this.isLong ? IS_LONG : 0) |
+      (this.isStalled ? IS_STALLED : 0) |
+      (this.stalledChildren === 0 ? 0 : HAS_STALLED_CHILDREN) |
+      (this.startedAt === 0 ? 0 : HAS_START) |
+      (this.formerId === "" && this.schedule === "" ? 0 : HAS_NAMES);
+    if (more !== 0) writer.u8(more);
+    if ((more & HAS_START) !== 0) writer.f64(this.startedAt);
+    if ((more & HAS_NAMES) !== 0) {
+      writer.binary(this.formerId);
+      writer.binary(this.schedule);
+    }
+    if ((more & HAS_STALLED_CHILDREN) !== 0) writer.varint(this.stalledChildren);
     return writer.finish();
   }
 
@@ -179,6 +227,17 @@ export class Job {
     job.pending = reader.varint();
     job.progress = readText(reader);
     job.error = readText(reader);
+    const more = reader.remaining === 0 ? 0 : reader.u8();
+    job.keepsPlace = (more & KEEPS_PLACE) !== 0;
+    job.isHeldBack = (more & IS_HELD_BACK) !== 0;
+    job.isLong = (more & IS_LONG) !== 0;
+    if ((more & HAS_START) !== 0) job.startedAt = reader.f64();
+    if ((more & HAS_NAMES) !== 0) {
+      job.formerId = readText(reader);
+      job.schedule = readText(reader);
+    }
+    job.isStalled = (more & IS_STALLED) !== 0;
+    if ((more & HAS_STALLED_CHILDREN) !== 0) job.stalledChildren = reader.varint();
     return job;
   }
 }

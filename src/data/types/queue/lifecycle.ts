@@ -11,19 +11,28 @@
  * ```
  *
  * A job passes straight through any state whose condition does not apply. One that was replaced while active
- * is either completed or gone after that attempt.
+ * is either completed or gone after that attempt, for which the next job with its id waits. A dead job stays first in
+ * its group.
  */
-import { CHILD_STATES, type ChildState, type JobState } from "../../../api/types/queue/limits.ts";
+import {
+  CHILD_STATES,
+  type ChildState,
+  DEFAULT_LEASE_MS,
+  type JobState,
+} from "../../../api/types/queue/limits.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { copyOf } from "../../engine/records/slab.ts";
 import { SeededRandom } from "../../engine/state/random.ts";
 import { Job, type Settings, writer } from "./job.ts";
-import { childId, dataId, groupId, type Queue, resultId } from "./queue.ts";
+import { childId, dataId, groupId, type Queue, replacedId, resultId } from "./queue.ts";
 
 const LEASE_ENDED = "The lease ended: the worker died, stalled or was cut off.";
 
 /** Creates a job. It has no state until `place` is called. */
 export function create(queue: Queue, name: string, settings: Settings, data: Uint8Array): Job {
   const job = new Job(++queue.totals.added, name, settings, queue.now);
+  job.keepsPlace = settings.group !== "" && queue.holdsGroups;
+  job.isHeldBack = queue.replaced > 0 && name !== "" && queue.pointer(replacedId(name)) !== 0;
   queue.create(job);
   queue.draft.create(dataId(job), copyOf(data));
   return job;
@@ -32,21 +41,44 @@ export function create(queue: Queue, name: string, settings: Settings, data: Uin
 /** Removes the job from its state's tree. Call before changing anything that its rank depends on. */
 export function lift(queue: Queue, job: Job): void {
   queue.trees[job.state].remove(job.rank, job.number);
+  if (job.state === "active" && job.isLong) queue.long.remove(job.startedAt, job.number);
+  if (job.holdsGroup) queue.heldGroups--;
 }
 
 export function enter(queue: Queue, job: Job, state: JobState): void {
   job.state = state;
   queue.trees[state].insert(job.rank, job.number);
+  if (state === "active" && job.isLong) queue.long.insert(job.startedAt, job.number);
+  if (job.holdsGroup) queue.heldGroups++;
   queue.update(job);
+  noteStall(queue, job);
+}
+
+/** Brings `isStalled` up to date, in the job and its ancestors. */
+function noteStall(queue: Queue, job: Job): void {
+  for (;;) {
+    const isStalled = job.state === "dead" || (job.state === "blocked" && job.waitsForDead);
+    if (isStalled === job.isStalled || !queue.holdsGroups) return;
+    if (job.holdsGroup) queue.heldGroups--;
+    job.isStalled = isStalled;
+    if (job.holdsGroup) queue.heldGroups++;
+    queue.update(job);
+    if (job.schedule !== "" && job.state === "blocked") reconsider(queue, job);
+    const parent = job.parent === 0 ? undefined : queue.find(job.parent);
+    if (parent === undefined) return;
+    job = parent;
+    job.stalledChildren += isStalled ? 1 : -1;
+    queue.update(job);
+  }
 }
 
 /** Gives a job that is to run the state that it can have now. */
 export function place(queue: Queue, job: Job): void {
   if (job.isMoved && job.dueAt <= queue.now) confirmMove(queue, job);
-  // A parent that kept its place in a group could wait for a child that stands behind it.
-  if (job.pending > 0) leaveGroup(queue, job);
+  // A parent from an older log entry may have a child that stands behind it. A stalled run counts as dead.
+  if (job.schedule === "" ? job.pending > 0 && !job.keepsPlace : job.waitsForDead) leaveGroup(queue, job);
   else joinGroup(queue, job);
-  if (job.pending > 0 || job.previous !== 0) enter(queue, job, "blocked");
+  if (job.pending > 0 || job.previous !== 0 || job.isHeldBack) enter(queue, job, "blocked");
   else enter(queue, job, job.dueAt > queue.now ? "delayed" : "waiting");
 }
 
@@ -71,6 +103,11 @@ export function start(queue: Queue, job: Job, token: number, leaseMs: number): v
 
 export function extend(queue: Queue, job: Job, leaseMs: number): void {
   lift(queue, job);
+  if (queue.holdsGroups) {
+    const isRenewal = job.state === "active";
+    if (!isRenewal || job.startedAt === 0) job.startedAt = queue.now;
+    job.isLong = isRenewal || leaseMs > DEFAULT_LEASE_MS;
+  }
   job.endsAt = queue.now + leaseMs;
   enter(queue, job, "active");
 }
@@ -80,6 +117,7 @@ export function complete(queue: Queue, job: Job, result: Uint8Array | null): voi
   queue.totals.completed++;
   queue.draft.delete(dataId(job));
   leaveGroup(queue, job);
+  freeReplacement(queue, job);
   tellParent(queue, job, "completed", result);
   // The records of children may be many: they are left to the sweep, which has a budget.
   if (job.settings.keep === 0 && job.children === 0) return queue.delete(job);
@@ -125,7 +163,8 @@ function endAttempt(queue: Queue, job: Job, error: string, at: number, dueAt: nu
     return place(queue, job);
   }
   queue.totals.dead++;
-  leaveGroup(queue, job);
+  // The next run of a schedule has the same work to do, and must not wait for an operator.
+  if (job.schedule !== "" || !queue.holdsGroups) leaveGroup(queue, job);
   if (job.optional) tellParent(queue, job, "dead", null);
   job.endsAt = at;
   enter(queue, job, "dead");
@@ -142,7 +181,7 @@ function backoffOf({ salt }: Queue, { settings, number, attempt }: Job): number 
   return Math.floor(Math.min(doubled, settings.maxBackoff) * (1 + random.next() / 4));
 }
 
-/** A dead job starts over, at the end of its group. */
+/** A dead job starts over: first in its group if it holds that, and otherwise last. */
 export function revive(queue: Queue, job: Job): void {
   lift(queue, job);
   job.attempt = 0;
@@ -155,6 +194,7 @@ export function revive(queue: Queue, job: Job): void {
 export function remove(queue: Queue, job: Job): number {
   lift(queue, job);
   leaveGroup(queue, job);
+  freeReplacement(queue, job);
   tellParent(queue, job, "removed", null);
   if (job.state !== "completed") queue.draft.delete(dataId(job));
   if (job.hasResult) queue.draft.delete(resultId(job));
@@ -163,15 +203,50 @@ export function remove(queue: Queue, job: Job): number {
   return 1 + job.children;
 }
 
+/** Takes the id from an active job. No job with that id starts until the attempt has ended. */
+export function supersede(queue: Queue, job: Job): void {
+  job.isReplaced = queue.context.clusterVersion >= SINCE.replacedJobs;
+  if (queue.holdsGroups) {
+    job.formerId = job.name;
+    queue.point(replacedId(job.name), job.number, false);
+    queue.replaced++;
+  }
+  queue.unname(job);
+}
+
+function freeReplacement(queue: Queue, job: Job): void {
+  if (job.formerId === "") return;
+  const replacement = queue.findById(job.formerId);
+  queue.draft.delete(replacedId(job.formerId));
+  queue.replaced--;
+  job.formerId = "";
+  if (replacement === undefined) return;
+  replacement.isHeldBack = false;
+  reconsider(queue, replacement);
+}
+
 function joinGroup(queue: Queue, job: Job): void {
-  if (job.inGroup || job.settings.group === "") return;
+  const id = job.inGroup ? "" : groupId(job);
+  if (id === "") return;
   job.inGroup = true;
-  job.previous = queue.pointer(groupId(job));
-  queue.point(groupId(job), job.number, job.previous !== 0);
+  job.previous = queue.pointer(id);
+  queue.point(id, job.number, job.previous !== 0);
   if (job.previous !== 0) setNext(queue, job.previous, job.number);
 }
 
-function leaveGroup(queue: Queue, job: Job): void {
+/** Puts a new job into its group right behind another. */
+export function joinBehind(queue: Queue, job: Job, ahead: Job): void {
+  job.inGroup = true;
+  job.previous = ahead.number;
+  job.next = ahead.next;
+  setNext(queue, ahead.number, job.number);
+  if (job.next === 0) return queue.point(groupId(job), job.number, true);
+  const follower = queue.job(job.next);
+  follower.previous = job.number;
+  queue.update(follower);
+}
+
+export function leaveGroup(queue: Queue, job: Job): void {
   if (!job.inGroup) return;
   const { previous, next } = job;
   job.inGroup = false;
@@ -180,8 +255,9 @@ function leaveGroup(queue: Queue, job: Job): void {
   if (previous !== 0) setNext(queue, previous, next);
   if (next !== 0) {
     const follower = queue.job(next);
+    if (previous === 0) lift(queue, follower);
     follower.previous = previous;
-    if (previous === 0) reconsider(queue, follower);
+    if (previous === 0) place(queue, follower);
     else queue.update(follower);
   } else if (previous !== 0) {
     queue.point(groupId(job), previous, true);
@@ -200,9 +276,12 @@ function setNext(queue: Queue, number: number, next: number): void {
 export function adopt(queue: Queue, parent: Job, child: Job): void {
   child.parent = parent.number;
   child.position = parent.children++;
+  child.keepsPlace ||= parent.keepsPlace;
   queue.draft.create(childId(parent, child.position), childRecord(child, "pending", null));
   queue.update(parent);
-  if (parent.pending++ === 0 && parent.state !== "active") reconsider(queue, parent);
+  const stays = parent.state === "active" || (parent.state === "blocked" && parent.keepsPlace);
+  if (parent.pending++ === 0 && !stays) reconsider(queue, parent);
+  else if (parent.isStalled) noteStall(queue, parent);
 }
 
 /** The parent gets a copy of the outcome, which has to outlive the child's retention. */
@@ -212,7 +291,9 @@ function tellParent(queue: Queue, child: Job, state: ChildState, result: Uint8Ar
   if (parent === undefined) return;
   queue.draft.update(childId(parent, child.position), childRecord(child, state, result));
   queue.update(parent);
+  if (child.isStalled) parent.stalledChildren--;
   if (--parent.pending === 0 && parent.state === "blocked") reconsider(queue, parent);
+  else noteStall(queue, parent);
 }
 
 function childRecord(child: Job, state: ChildState, result: Uint8Array | null): Uint8Array {

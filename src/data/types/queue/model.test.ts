@@ -73,9 +73,9 @@ class Pair {
         const replace = flag && parent === undefined && given.id !== undefined;
         const optional = flag && parent !== undefined;
         const job = { ...given, data: bytes(data), backoff: 0, replace, optional, parent: parent?.id };
-        return expect(queue.ask(queueCalls.add([job]))).toEqual([
-          model.add(data, given, replace, parent, optional),
-        ]);
+        const expected = model.add(data, given, replace, parent, optional);
+        if (expected === "refused") return expect(() => queue.ask(queueCalls.add([job]))).toThrow("group");
+        return expect(queue.ask(queueCalls.add([job]))).toEqual([expected]);
       }
       case "take":
         return this.#take(1 + (pick % 3), ms);
@@ -137,7 +137,10 @@ class Pair {
       JOB_STATES.map((state) => ids(model.in(state))),
     );
     const ages = model.in("waiting").map(({ dueAt }) => model.now - dueAt);
-    expect(queue.ask(queueCalls.stats()).oldestAge).toBe(Math.max(0, ...ages));
+    expect(queue.ask(queueCalls.stats())).toMatchObject({
+      oldestAge: Math.max(0, ...ages),
+      heldGroups: model.in("dead").filter(({ given }) => given.group !== undefined).length,
+    });
   }
 }
 

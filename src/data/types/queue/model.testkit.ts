@@ -27,6 +27,7 @@ export interface ModelJob {
   receipt: string | null;
   parent: ModelJob | undefined;
   readonly optional: boolean;
+  readonly isUnderGroup: boolean;
 }
 
 export class Model {
@@ -48,7 +49,10 @@ export class Model {
     if (job.phase !== "open") return job.phase;
     const { group } = job.given;
     const isBehind = group !== undefined && this.#line.find(({ given }) => given.group === group) !== job;
-    if (isBehind || this.#hasChildren(job)) return "blocked";
+    const awaitsReplaced = this.jobs.some(
+      (other) => other !== job && other.given.id === job.id && other.phase === "active",
+    );
+    if (isBehind || awaitsReplaced || this.#hasChildren(job)) return "blocked";
     return job.dueAt > this.now ? "delayed" : "waiting";
   }
 
@@ -58,23 +62,30 @@ export class Model {
     replace: boolean,
     parent: ModelJob | undefined,
     optional: boolean,
-  ): Enqueued {
+  ): Enqueued | "refused" {
     const dueAt = this.now + (given.delay ?? 0);
     const old = this.jobs.find(({ id }) => id === given.id);
+    const place = old?.given.group === undefined ? -1 : this.#line.indexOf(old);
     if (old !== undefined) {
       if (!replace) return { id: old.id, outcome: "duplicate" };
+      if (place >= 0 && (given.group ?? old.given.group) !== old.given.group) return "refused";
+      if (place >= 0) given = { ...given, group: old.given.group };
       if (old.receipt === null) {
         Object.assign(old, given.delay === undefined ? { data } : { data, dueAt });
         return { id: old.id, outcome: "replaced" };
       }
       if (old.parent !== undefined && this.unfinished.includes(old.parent)) ({ parent, optional } = old);
-      if (old.phase === "active") old.id = `@${old.number}`;
-      else this.remove(old);
     }
+    if (parent?.isUnderGroup && given.group !== undefined && place < 0) return "refused";
+    if (old !== undefined) old.id = `@${old.number}`;
+    if (old?.phase === "completed") this.remove(old);
     const number = ++this.#added;
     const id = given.id ?? `@${number}`;
     const fresh = { phase: "open", endsAt: 0, attempt: 0, expiries: 0, receipt: null } as const;
-    this.jobs.push({ ...fresh, given, number, id, data, dueAt, parent, optional });
+    const isUnderGroup = given.group !== undefined || parent?.isUnderGroup === true;
+    const job = { ...fresh, given, number, id, data, dueAt, parent, optional, isUnderGroup };
+    this.jobs.push(job);
+    this.#line.splice(place < 0 ? Infinity : place + 1, 0, job);
     this.#tidy();
     return { id, outcome: "added" };
   }
@@ -135,10 +146,7 @@ export class Model {
     this.jobs = this.jobs.filter(
       (job) => job.phase !== "completed" || job.endsAt + job.given.keep > this.now,
     );
-    const lined = this.jobs.filter(
-      (job) => job.phase === "active" || (job.phase === "open" && !this.#hasChildren(job)),
-    );
-    this.#line = [...new Set([...this.#line.filter((job) => lined.includes(job)), ...lined])];
+    this.#line = this.#line.filter((job) => job.phase !== "completed" && this.jobs.includes(job));
   }
 
   get unfinished(): ModelJob[] {

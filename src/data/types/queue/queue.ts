@@ -15,6 +15,7 @@ import { TYPES } from "../../../api/types/table.ts";
 import { asDamage, MissingRecord } from "../../engine/keys/damage.ts";
 import { ByteReader, CodecError } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { SINCE } from "../../../core/versions.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
 import { draftOf } from "../../engine/keys/elements.ts";
 import { type Header, withCount } from "../../engine/records/header.ts";
@@ -33,7 +34,10 @@ const jobId = (number: number): string => numberedId("j", number);
 export const dataId = (job: Job): string => numberedId("d", job.number);
 export const resultId = (job: Job): string => numberedId("r", job.number);
 export const childId = (parent: Job, position: number): string => numberedId("c", parent.number) + position;
-export const groupId = (job: Job): string => `g${job.settings.group}`;
+/** The runs of a schedule without a group form one of their own. Empty: the job has none. */
+export const groupId = ({ settings, schedule }: Pick<Job, "settings" | "schedule">): string =>
+  settings.group !== "" ? `g${settings.group}` : schedule !== "" ? `l${schedule}` : "";
+export const replacedId = (name: string): string => `w${name}`;
 const nameId = (name: string): string => `i${name}`;
 
 export class Queue {
@@ -45,6 +49,8 @@ export class Queue {
   /** When jobs were started, as far back as the rate limit looks. */
   readonly starts: JobTree;
   readonly schedules: JobTree;
+  /** Active jobs that are `isLong`, by their start. Short attempts are spared the cost of a second tree. */
+  readonly long: JobTree;
   readonly totals: Record<Total, number> = {
     added: 0,
     started: 0,
@@ -60,6 +66,10 @@ export class Queue {
   per = 0;
   lastToken = 0;
   lastSchedule = 0;
+  /** Stalled jobs that hold their group. */
+  heldGroups = 0;
+  /** Jobs that have a `formerId`. */
+  replaced = 0;
   /** Tells the idempotency keys of this queue from those of others. */
   readonly salt: number;
   readonly #header: Header | undefined;
@@ -87,17 +97,27 @@ export class Queue {
       this.starts = new JobTree(draft, "R", reader);
       this.schedules = new JobTree(draft, "S", reader);
       this.salt = reader?.u32() ?? Math.floor(context.random() * 2 ** 32);
-      if (reader === undefined) return;
-      for (const total of TOTALS) this.totals[total] = reader.varint();
-      this.paused = reader.u8() === 1;
-      this.concurrency = reader.varint();
-      this.rate = reader.varint();
-      this.per = reader.varint();
-      this.lastToken = reader.varint();
-      this.lastSchedule = reader.varint();
+      if (reader !== undefined) {
+        for (const total of TOTALS) this.totals[total] = reader.varint();
+        this.paused = reader.u8() === 1;
+        this.concurrency = reader.varint();
+        this.rate = reader.varint();
+        this.per = reader.varint();
+        this.lastToken = reader.varint();
+        this.lastSchedule = reader.varint();
+      }
+      const more = reader?.remaining === 0 ? undefined : reader;
+      this.long = new JobTree(draft, "L", more);
+      this.heldGroups = more?.varint() ?? 0;
+      this.replaced = more?.varint() ?? 0;
     } catch (error) {
       throw asDamage(error);
     }
+  }
+
+  /** False in older log entries (../../OLD-DATA.md). */
+  get holdsGroups(): boolean {
+    return this.context.clusterVersion >= SINCE.heldGroups;
   }
 
   /** Makes `save` write the summary even if no other record has changed. */
@@ -128,6 +148,7 @@ export class Queue {
     const trees = [waiting, delayed, blocked, active, completed, dead, this.starts, this.schedules];
     // Reading a page may throw, which must not leave half a record in the shared writer.
     for (const tree of trees) void tree.least;
+    void this.long.least;
     writer.u8(FORMAT);
     for (const tree of trees) tree.summarize(writer);
     writer.u32(this.salt);
@@ -138,6 +159,11 @@ export class Queue {
     writer.varint(this.per);
     writer.varint(this.lastToken);
     writer.varint(this.lastSchedule);
+    if (this.long.size + this.heldGroups + this.replaced > 0) {
+      this.long.summarize(writer);
+      writer.varint(this.heldGroups);
+      writer.varint(this.replaced);
+    }
     return writer.finish();
   }
 

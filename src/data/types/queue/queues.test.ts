@@ -73,12 +73,14 @@ test("a job that crashes its workers is dead-lettered without the rest of its ba
 test("a tree of jobs runs from its leaves, also within one group, and results outlive the children", () => {
   const queue = new TestQueue();
   const tree =
-    "add root ID r GROUP g CHILDREN 2 JOB a GROUP g KEEP 0 CHILDREN 1 JOB leaf GROUP g JOB b GROUP g OPTIONAL";
+    "add root ID r GROUP g CHILDREN 2 JOB a GROUP g KEEP 0 CHILDREN 1 JOB leaf GROUP g JOB b GROUP h OPTIONAL";
   expect(queue.say(tree)).toEqual(["r", { status: "added" }]);
   expect(queue.say(tree)).toEqual(["r", { status: "duplicate" }]);
-  expect(queue.work()).toEqual(["leaf"]);
-  queue.say(`fail ${queue.take()[0]!.receipt} DEAD ERROR broken`);
+  const [leaf, optional] = queue.take();
+  expect([leaf!.id, optional!.id]).toEqual(["@3", "@4"]);
+  queue.say(`ack ${leaf!.receipt}`);
   queue.say(`ack ${queue.take()[0]!.receipt} RESULT 42`);
+  queue.say(`fail ${optional!.receipt} DEAD ERROR broken`);
   expect(queue.ask(queueCalls.children("r")).jobs).toEqual([
     { id: "@2", state: "completed", result: bytes(42), error: null },
     { id: "@4", state: "dead", result: null, error: "broken" },
@@ -211,14 +213,139 @@ test("log entries of version 5 retry a replaced job, as they did when they were 
   expect(queue.work()).toEqual(["old", "new"]);
 });
 
-test("in a group, the newest data waits for the attempt of the job that it replaced", () => {
+test.each(["", " GROUP g"])(
+  "the newest data waits for the attempt of the job that it replaced:%s",
+  (group) => {
+    const queue = new TestQueue();
+    queue.say(`add old ID page${group}`);
+    const { receipt } = queue.take()[0]!;
+    queue.say(`add removed ID page${group} REPLACE`);
+    queue.say("remove page");
+    for (const data of ["newer", "newest"]) queue.say(`add ${data} ID page${group} REPLACE`);
+    expect(queue.work()).toEqual([]);
+    queue.say(`ack ${receipt}`);
+    expect([queue.work(), queue.work()]).toEqual([["newest"], []]);
+  },
+);
+
+/** "paid" is dead, and "refunded" is behind it. */
+function held(clusterVersion?: number, ending = "fail % DEAD"): TestQueue {
   const queue = new TestQueue();
-  queue.say("add old ID page GROUP g");
+  const newest = queue.clusterVersion;
+  queue.clusterVersion = clusterVersion ?? newest;
+  queue.say("add paid ID paid GROUP g ATTEMPTS 1 JOB refunded GROUP g PRIORITY 100");
+  queue.say(ending.replace("%", queue.take()[0]!.receipt));
+  queue.clusterVersion = newest;
+  queue.time += 86_400_000;
+  return queue;
+}
+
+const heldGroups = (queue: TestQueue): number => queue.ask(queueCalls.stats()).heldGroups;
+
+test.each(["fail %", "fail % DEAD", "renew 1 %"])(
+  "a job that dies of `%s` holds its group alone",
+  (ending) => {
+    const queue = held(undefined, ending);
+    for (const line of ["pause", "resume", "add again ID paid GROUP g", "add other GROUP h JOB free"])
+      queue.say(line);
+    expect([queue.work(), queue.work(), heldGroups(queue)]).toEqual([["other", "free"], [], 1]);
+    expect(queue.ask(queueCalls.job("paid"))).toMatchObject({ state: "dead", holdsGroup: true });
+    queue.say("drain");
+    queue.say("add later GROUP g");
+    expect(queue.work()).toEqual([]);
+    queue.expectNoLeak();
+  },
+);
+
+test.each([
+  ["retry paid", ["paid", "refunded"]],
+  ["retry", ["paid", "refunded"]],
+  ["add mended ID paid REPLACE", ["mended", "refunded"]],
+  ["remove paid", ["refunded"]],
+  ["drain dead", ["refunded"]],
+])("after `%s`, a held group runs %j", (line, order) => {
+  const queue = held();
+  queue.say(line);
+  expect([heldGroups(queue), ...order.map(() => queue.work())]).toEqual([0, ...order.map((data) => [data])]);
+  queue.expectNoLeak();
+});
+
+test("a job that died in a log entry of version 12 holds nothing, and is retried last", () => {
+  const queue = held(12);
+  expect(heldGroups(queue)).toBe(0);
+  queue.say("retry");
+  expect([queue.work(), queue.work()]).toEqual([["refunded"], ["paid"]]);
+});
+
+test("no job passes a parent in its group, whose child is dead", () => {
+  const queue = new TestQueue();
+  queue.say("add parent GROUP g CHILDREN 1 JOB child JOB later GROUP g");
+  expect(queue.say("add x PARENT @2 GROUP h")).toEqual({
+    error: expect.stringContaining("wait for each other"),
+  });
+  queue.say(`fail ${queue.take()[0]!.receipt} DEAD`);
+  expect([queue.work(), heldGroups(queue)]).toEqual([[], 1]);
+  queue.say("retry");
+  expect(heldGroups(queue)).toBe(0);
+  expect([queue.work(), queue.work(), queue.work()]).toEqual([["child"], ["parent"], ["later"]]);
+});
+
+test.each([
+  "retry leaf",
+  "remove leaf",
+  "remove middle",
+  "remove top",
+  "add x ID leaf REPLACE",
+  "add x PARENT middle",
+])("a group is held while its first job waits only for dead descendants, until `%s`", (line) => {
+  const queue = new TestQueue();
+  queue.say("add first GROUP g JOB x ID top GROUP g CHILDREN 1 JOB x ID middle CHILDREN 1 JOB x ID leaf");
+  const [first, leaf] = queue.take();
+  queue.say(`fail ${leaf!.receipt} DEAD`);
+  expect(heldGroups(queue)).toBe(0);
+  queue.say(`ack ${first!.receipt}`);
+  expect(heldGroups(queue)).toBe(1);
+  queue.say(line);
+  expect(heldGroups(queue)).toBe(0);
+  queue.expectNoLeak();
+});
+
+test("a time in seconds is refused from version 13 on, unlike 0 and times in the past", () => {
+  const queue = new TestQueue();
+  expect(queue.say("add x AT 1800000000")).toEqual({ error: expect.stringContaining("not seconds") });
+  queue.say(`add zero AT 0 JOB past AT ${Date.UTC(2001, 0)}`);
+  queue.clusterVersion = 12;
+  queue.say("add old AT 1800000000");
+  expect(queue.work()).toEqual(["zero", "past", "old"]);
+});
+
+test("a parent of version 12 still gives way to its child", () => {
+  const queue = new TestQueue();
+  const newest = queue.clusterVersion;
+  queue.clusterVersion = 12;
+  queue.say("add parent GROUP g");
   const { receipt } = queue.take()[0]!;
-  for (const data of ["newer", "newest"]) queue.say(`add ${data} ID page GROUP g REPLACE`);
-  expect(queue.work()).toEqual([]);
+  queue.say("add child GROUP g PARENT @1");
+  queue.clusterVersion = newest;
+  queue.say(`release ${receipt}`);
+  expect([queue.work(), queue.work()]).toEqual([["child"], ["parent"]]);
+});
+
+test.each([
+  ["is renewed", 1000],
+  ["has a long lease", 3_600_000],
+])("the oldest attempt shows among younger ones if it %s", (_, lease) => {
+  const queue = filled(10);
+  const { receipt } = queue.take(1, lease)[0]!;
+  for (let i = 0; i < 5; i++) {
+    queue.time += 500;
+    queue.take(1, 600);
+    queue.say(`renew 1000 ${receipt}`);
+  }
+  expect(queue.ask(queueCalls.stats())).toMatchObject({ oldestActiveId: "@1", oldestActiveAge: 2500 });
   queue.say(`ack ${receipt}`);
-  expect([queue.work(), queue.work()]).toEqual([["newest"], []]);
+  expect(queue.ask(queueCalls.stats()).oldestActiveAge).toBeLessThan(600);
+  queue.expectNoLeak();
 });
 
 test.each([2 ** 32, 2 ** 48])("jobs keep their order while their numbers and tokens pass %i", (edge) => {

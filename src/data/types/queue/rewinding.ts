@@ -72,6 +72,7 @@ function rewindJob(queue: Queue, job: Job, rewind: Rewind): void {
   if (endsAt === job.endsAt && dueAt === job.dueAt) return;
   lift(queue, job);
   job.endsAt = endsAt;
+  job.startedAt = rewind.setBack(job.startedAt);
   if (!isDue && dueAt < job.dueAt) {
     job.isMoved = true;
     job.endsAt = job.dueAt;

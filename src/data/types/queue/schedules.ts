@@ -1,9 +1,16 @@
 /** Schedules add a job whenever they are due. Takes fire them, so no process has to act as the scheduler. */
 import { nextTime, parseCron, parseOffsets, type Refuse } from "../../../api/types/queue/cron.ts";
-import { MAX_DURATION_MS, MAX_NAME_BYTES, MAX_SCHEDULES } from "../../../api/types/queue/limits.ts";
+import {
+  isFinished,
+  MAX_DURATION_MS,
+  MAX_NAME_BYTES,
+  MAX_SCHEDULES,
+} from "../../../api/types/queue/limits.ts";
+import { refuseAmbiguous } from "../../../api/types/queue/cron-dialects.ts";
 import { offsetsOf } from "../../../api/types/queue/zones.ts";
 import { binaryBytes, binaryString, ByteReader } from "../../../core/bytes.ts";
 import type { Reply } from "../../../core/reply.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { type ArgumentReader, noWords, shown } from "../../engine/arguments/argument-reader.ts";
 import { optionName } from "../../engine/arguments/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
@@ -17,7 +24,8 @@ import { readName } from "./arguments.ts";
 import { checkSize, queueRead, queueWrite } from "./define.ts";
 import { readSettings, type Settings, writer, writeSettings } from "./job.ts";
 import { create, place } from "./lifecycle.ts";
-import type { Queue } from "./queue.ts";
+import { releaseGroupOfRun } from "./old-data/unmarked-runs.ts";
+import { groupId, type Queue } from "./queue.ts";
 import { BEFORE_ALL } from "./tree.ts";
 
 /** Schedules fired by one take. */
@@ -76,18 +84,29 @@ function timeAfter({ cron, every, offsets, nextAt }: Schedule, now: number): num
   return nextTime(parseCron(cron, refuseCron), parseOffsets(offsets === "" ? "0" : offsets, refuseCron), now);
 }
 
-/**
- * Fires due schedules. Jobs do not pile up: all missed runs add one job, and none is added while the previous
- * job has never started.
- */
+/** Runs do not pile up: none is added while the last one has never started. They take turns in their group. */
+function admitsRun(queue: Queue, { name, settings, lastJob }: Schedule): boolean {
+  const last = queue.find(lastJob);
+  if (last === undefined) return true;
+  releaseGroupOfRun(queue, last);
+  if (last.isStalled) return true;
+  if (last.token === 0) return false;
+  // If the schedule has changed its group, nothing else keeps the two apart.
+  return (
+    !queue.holdsGroups || isFinished(last.state) || groupId(last) === groupId({ settings, schedule: name })
+  );
+}
+
+/** Fires due schedules. All missed times add one job. */
 export function fireSchedules(queue: Queue): void {
   const { schedules, draft, now } = queue;
   for (let left = MAX_FIRED; left > 0 && schedules.least <= now; left--) {
     const number = schedules.first;
     const schedule = load(queue, number);
-    if (queue.find(schedule.lastJob)?.token !== 0) {
+    if (admitsRun(queue, schedule)) {
       const job = create(queue, "", schedule.settings, draft.get(templateId(number)));
       job.dueAt = schedule.nextAt;
+      if (queue.holdsGroups) job.schedule = schedule.name;
       place(queue, job);
       schedule.lastJob = job.number;
     }
@@ -142,6 +161,8 @@ function parse(words: ArgumentReader): Request {
   const { cron, every, zone, offsets } = schedule;
   if ((cron === "") === (every === 0)) refuse("a schedule has either CRON or EVERY");
   if (every > 0 && zone + offsets !== "") refuse("EVERY has no time zone");
+  if (cron !== "" && words.clusterVersion >= SINCE.unambiguousSchedules)
+    refuseAmbiguous(cron, zone, refuseCron);
   if (zone !== "" && offsets === "")
     refuse(`${shown(zone)} is no known time zone; they are named like Europe/Berlin`);
   if (timeAfter(schedule, 0) === Infinity) refuse(`the cron expression ${shown(cron)} matches no day`);

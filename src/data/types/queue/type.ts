@@ -36,6 +36,7 @@ function* advanceQueue(
         if (time === null || job[time] + step.length >= PRIORITY_STEP) continue;
         lift(queue, job);
         job[time] += step.length;
+        if (state === "active" && job.startedAt !== 0) job.startedAt += step.length;
         enter(queue, job, state);
         moved++;
       }

@@ -170,7 +170,7 @@ function shortened(error: Uint8Array): string {
   return binaryString(error.subarray(0, end));
 }
 
-// Workers are what empties a queue, so a full disk does not stop them.
+// Workers are what empties a queue, so a size limit does not stop them.
 export const workingCommands: readonly CommandSpec[] = [
   queueWrite({
     id: 449,
@@ -219,7 +219,11 @@ export const workingCommands: readonly CommandSpec[] = [
     lasting: true,
     peerVersion: SINCE.combinedAcks,
     parse: (words) => ({
-      count: words.integer("the count", 1, MAX_JOBS_PER_COMMAND),
+      count: words.integer(
+        "the count",
+        words.clusterVersion < SINCE.nextWithoutJobs ? 1 : 0,
+        MAX_JOBS_PER_COMMAND,
+      ),
       lease: words.integer("the lease", 1, MAX_LEASE_MS),
       acks: readJobs(words, readAck),
     }),

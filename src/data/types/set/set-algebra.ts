@@ -14,7 +14,7 @@ import { damageOf } from "../../engine/keys/damage.ts";
 import {
   findCollection,
   isCutShort,
-  MAX_ELEMENTS,
+  maxElements,
   NOTHING_TO_LOAD,
   wholeCollection,
 } from "../../engine/keys/elements.ts";
@@ -154,7 +154,7 @@ function rangesOf(
   const sets = findOperands(records, context, keys);
   if (sets instanceof Failure) return NOTHING_TO_LOAD;
   const needed = operation.needs(sets);
-  return totalSize(needed) > MAX_ELEMENTS ? NOTHING_TO_LOAD : needed.map(wholeCollection);
+  return totalSize(needed) > maxElements() ? NOTHING_TO_LOAD : needed.map(wholeCollection);
 }
 
 function* evaluate(
@@ -171,7 +171,7 @@ function* evaluate(
     const damage = damageOf(context, binaryString(names.get(set)!), set, context.loaded[at]);
     if (damage !== null) return damage;
   }
-  if (totalSize(needed) > MAX_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;
+  if (totalSize(needed) > maxElements() || isCutShort(context)) return COLLECTION_TOO_LARGE;
   const loaded = context.loaded.map(({ entries }) => entries.map(({ id }) => id));
   return yield* operation.combine(records, sets, loaded);
 }

@@ -13,7 +13,7 @@ import { type Draw, drawn, loadedSample, loadSample, parseDraw } from "../../eng
 import {
   findCollectionToWrite,
   loadWhole,
-  MAX_ELEMENTS,
+  maxElements,
   nameOf,
   readsCollection,
   sizeOf,
@@ -200,7 +200,7 @@ function* spop(records: RecordWriter, args: Args, context: ShardContext): Work {
   if (set instanceof Failure) return set;
   if (set === undefined || count === 0) return count === null ? null : NO_MEMBERS;
   const size = elementCount(set);
-  if (Math.min(size, count ?? 1) > MAX_ELEMENTS) return COUNT_TOO_LARGE;
+  if (Math.min(size, count ?? 1) > maxElements()) return COUNT_TOO_LARGE;
 
   const sample = loadedSample(context, set, count);
   if (sample === null) return COUNT_TOO_LARGE;

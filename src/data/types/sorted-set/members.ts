@@ -18,7 +18,7 @@ import {
 } from "../../engine/failures.ts";
 import { removes } from "../../engine/key-events.ts";
 import { parseDraw } from "../../engine/keys/draws.ts";
-import { MAX_ELEMENTS, NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
+import { maxElements, NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
 import { matcher, parseStep, stepSize } from "../../engine/keys/scan-steps.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { endsPiece, filtered, inPieces, mapped, type Work } from "../../engine/work.ts";
@@ -185,7 +185,7 @@ export const memberCommands: readonly CommandSpec[] = [
 function* draw(set: SortedSet, count: number, context: ShardContext): Work<Scored[] | Failure> {
   const { size } = set;
   if (size === 0 || count >= size) return yield* set.entries();
-  if (Math.abs(count) > MAX_ELEMENTS) return COUNT_TOO_LARGE;
+  if (Math.abs(count) > maxElements()) return COUNT_TOO_LARGE;
   const drawn = new Gathered();
   // Fisher and Yates, keeping only the ranks that have moved.
   const moved = new Map<number, number>();

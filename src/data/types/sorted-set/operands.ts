@@ -8,7 +8,7 @@ import { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../engine/contract.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
 import { damageOf } from "../../engine/keys/damage.ts";
-import { MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/keys/elements.ts";
+import { maxElements, NOTHING_TO_LOAD, wholeCollection } from "../../engine/keys/elements.ts";
 import { elementCount, type Header, headerType } from "../../engine/records/header.ts";
 import { findKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
@@ -90,7 +90,7 @@ export function openOperands(
   const named = walked(operands).filter((operand) => operand instanceof PlainSet);
   const sets = [...new Set(named)];
   sets.forEach((set, place) => (set.place = place));
-  const fits = named.reduce((sum, { size }) => sum + size, 0) <= MAX_ELEMENTS;
+  const fits = named.reduce((sum, { size }) => sum + size, 0) <= maxElements();
   return { operands, ranges: fits ? sets.map(({ header }) => wholeCollection(header)) : NOTHING_TO_LOAD };
 }
 

@@ -1,10 +1,13 @@
 /** Reading, counting, removing and storing ranges of ranks, scores and members. */
 import { Failure } from "../../../core/reply.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { failureOrNull } from "../../engine/arguments/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { type CommandFacts, firstTwoKeys, writeCommand } from "../../engine/define.ts";
+import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import { removes } from "../../engine/key-events.ts";
+import { maxElements } from "../../engine/keys/elements.ts";
 import type { Work } from "../../engine/work.ts";
 import { parseQuery, parseRange, type Query, type QueryForm, type Range } from "./arguments.ts";
 import { sortedSetRead, sortedSetWrite } from "./define.ts";
@@ -51,8 +54,11 @@ const removing = (by: Range["by"], facts: CommandFacts): CommandSpec =>
     event: removes(`z ${facts.name}`),
     frees: true,
     parse: (args) => parseRange(by, args[1]!, args[2]!),
-    *run(set, range) {
+    *run(set, range, { clusterVersion }) {
       const span = spanOfRange(set, range);
+      // All members go at once, and some of them one by one.
+      if (span.count < set.size && span.count > maxElements() && clusterVersion >= SINCE.heldMemory)
+        return COUNT_TOO_LARGE;
       if (span.count > 0) yield* set.removeSpan(span);
       return span.count;
     },

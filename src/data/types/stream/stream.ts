@@ -11,7 +11,7 @@ import type { Args, BinaryArgs, CommandSpec, SubcommandFacts } from "../../engin
 import { type CommandFacts, readCommand, secondKey, type Taking, writeCommand } from "../../engine/define.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
-import { openDraftOf, findCollection, MAX_ELEMENTS } from "../../engine/keys/elements.ts";
+import { openDraftOf, findCollection, maxElements } from "../../engine/keys/elements.ts";
 import { type Header, newCollectionHeader, withCount } from "../../engine/records/header.ts";
 import { findKeyToReplace, storeCollection, storeKey, storeKeyQuietly } from "../../engine/keys/keys.ts";
 import { idOf } from "../../engine/records/record-ids.ts";
@@ -78,7 +78,7 @@ export class Streams {
   /** Counts one more element of the reply against its bounds. */
   charge(bytes: number): void {
     this.#bytes += bytes;
-    if (++this.#elements > MAX_ELEMENTS || this.#bytes > MAX_STREAM_REPLY_BYTES) refuse(COUNT_TOO_LARGE);
+    if (++this.#elements > maxElements() || this.#bytes > MAX_STREAM_REPLY_BYTES) refuse(COUNT_TOO_LARGE);
   }
 
   *save(records: RecordWriter): Work<void> {

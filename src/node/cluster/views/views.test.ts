@@ -8,8 +8,8 @@ import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 
-function withPrimary(ack: Ack, nodes = 3, node: ClusterOptions["node"] = {}): Story {
-  const story = new Story({ nodes, node });
+function withPrimary(ack: Ack, nodes = 3, node: ClusterOptions["node"] = {}, lease = false): Story {
+  const story = new Story({ nodes, node, raft: { lease } });
   story.createKeyspace({ name: "c", replication: "primary", ack, shards: 1, replicas: 3 });
   expect(story.do("n1", "set c:a 0")).toBe("OK");
   return story;
@@ -29,8 +29,8 @@ test("a dead primary is replaced within two election times, and no write is lost
   story.until("it to be a member again", () => membersOf(other!) === 3, 5000);
 });
 
-test("an isolated primary stops serving before another one can take over", () => {
-  const story = withPrimary("majority");
+test("an isolated primary stops serving by its lease before another one can take over", () => {
+  const story = withPrimary("majority", 3, {}, true);
   const old = story.leaderOf("c:a");
   story.isolate(old);
   const late = story.ask(old.name, "get c:a", { timeout: 4000 });
@@ -207,7 +207,7 @@ test("opening a session waits for all replicas, so a failover cannot reuse its t
 });
 
 test("with ack all, a key that was read as expired stays gone after a failover", () => {
-  const story = withPrimary("primary", 3, { maxClockSkew: Infinity });
+  const story = withPrimary("primary", 3, { maxClockSkew: Infinity }, true);
   const primary = story.leaderOf("c:a");
   const others = story.othersThan(primary);
   // Were they further behind, the next primary would set the log time back, and the key would expire there too.
@@ -221,7 +221,7 @@ test("with ack all, a key that was read as expired stays gone after a failover",
 });
 
 test("with ack primary, expiry also waits only for the primary", () => {
-  const story = withPrimary("primary");
+  const story = withPrimary("primary", 3, {}, true);
   const primary = story.leaderOf("c:a");
   story.do(primary.name, "set c:a brief px 50");
   story.isolate(primary);

@@ -24,6 +24,7 @@ import {
 import type { NodeContext } from "../../context.ts";
 import { awaitArrival } from "../ranges/arrival.ts";
 import { awaited, type BackgroundTask, sleep } from "../ranges/background-task.ts";
+import { announce } from "./announcing.ts";
 import { askAll, askOne, question, STALL_LIMIT_MS, Stalled } from "./asking.ts";
 import { whyStillDeciding } from "./decisions.ts";
 import { eachBatch, eachPage, type Page } from "./source.ts";
@@ -178,6 +179,7 @@ class Run {
     const { phase, spec } = this.#handover;
     const { ordered, perKey = false } = promisesOf(spec!.replication);
     if (phase === "closing") {
+      yield* announce(this.#node, this.#handover.step);
       const found = yield* this.#stopWrites();
       if (found.hasRecords) yield* this.#checkFit();
       if (found.hasRecords) yield* this.#checkSize();

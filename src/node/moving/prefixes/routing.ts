@@ -99,6 +99,8 @@ export class PrefixRouting {
   /** Prefixes without a keyspace, which `default` refuses or is about to. */
   #closed: ReadonlySet<string> = new Set();
   #flight: WritesInFlight = { open: 0 };
+  /** The writes that were under way when the latest hand-over became known. */
+  #beforeHandover: WritesInFlight = { open: 0 };
   /** Keyspaces that have appeared while writes were on their way to `default`. */
   readonly #new = new Map<string, { readonly earlier: WritesInFlight; readonly until: Millis }>();
   /** By keyspace: no user may do less there than in `default`. */
@@ -110,14 +112,19 @@ export class PrefixRouting {
   }
 
   execute(call: DatabaseCall, options: CallOptions, done: ReplyCallback): void {
-    this.#look();
-    if (this.#isHandingOver || options.keyspace !== undefined || options.envelope?.kind === "idempotency")
+    if (this.isHandingOver || options.keyspace !== undefined || options.envelope?.kind === "idempotency")
       this.#begin(this.#routed(call, call.spec.access === "write", options, done));
     else this.#sendAtOnce(call, options, done);
   }
 
-  get #isHandingOver(): boolean {
+  get isHandingOver(): boolean {
+    this.#look();
     return this.#lines.size + this.#closed.size + this.#new.size > 0;
+  }
+
+  /** Whether this node has that version of the catalog, and its writes from before the hand-over are answered. */
+  hasHeard(version: number): boolean {
+    return this.#look().catalog.version >= version && this.#beforeHandover.open === 0;
   }
 
   /** As `#send`, for the usual command. It is hardly ever refused, and only then needs a `Routed`. */
@@ -187,12 +194,17 @@ export class PrefixRouting {
     this.#table = table;
     this.#keepsRights.clear();
     const names = openHandovers(table.catalog).map(({ name }) => name);
+    const wereClosed = this.#closed;
     this.#closed = new Set(names.filter((name) => table.keyspace(name) === undefined));
     // Writes that were routed before a keyspace's first resharding are refused like those before its creation.
     const added = table.catalog.keyspaces.filter(({ name, layout }) => {
       const known = before.keyspace(name);
       return known === undefined || (known.layout === undefined && layout !== undefined);
     });
+    if (added.length === 0 && [...this.#closed].some((name) => !wereClosed.has(name))) {
+      this.#beforeHandover = this.#flight;
+      this.#flight = { open: 0 };
+    }
     if (added.length === 0 || before.catalog.keyspaces.length === 0) return;
     this.#host.onNewKeyspace();
     if (this.#flight.open === 0) return;
@@ -205,7 +217,7 @@ export class PrefixRouting {
   }
 
   #begin(routed: Routed): void {
-    if (routed.isWrite && this.#isHandingOver) {
+    if (routed.isWrite && this.isHandingOver) {
       const names = namesOf(routed.work);
       if (this.#lines.has(names.join(":")) || this.#holdsBack(names)) {
         this.#wait(routed, names);

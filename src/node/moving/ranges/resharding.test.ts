@@ -195,21 +195,22 @@ test("a key moves with its slot although its renaming was lost with a primary du
   expect(story.do(mover.name, "mget k:{a}old k:{a}new")).toEqual(["v", null]);
 });
 
-test("scripts list and count the keys of their shard during and after resharding", () => {
+test("during and after resharding, a script lists all keys that it asks for, or is refused", () => {
   const story = new Resharded();
   story.fill(200);
   story.do("n1", "mset k:{a}1 v k:{a}2 v");
-  const script = [
-    "all=redis.call('keys','*')",
-    "used=redis.call('exists',redis.call('randomkey'),unpack(all))",
-    "page=redis.call('scan',0,'match','k:{a}*','count',1000)",
-  ].map((line) => `local\t${line};`);
-  const ask = (result: string): Asked => story.ask("n2", `eval ${script.join("")}return{${result}} 1 k:{a}`);
-  const asked: Asked[] = [];
+  const ask = (pattern: string): Asked =>
+    story.ask("n2", `eval return(#redis.call('keys','${pattern}')) 1 k:{a}`);
+  const [tagged, all]: [Asked[], Asked[]] = [[], []];
+  const refused = expect.stringMatching(/other shards/) as unknown;
   for (const shards of [3, 1]) {
-    story.reshard(shards, () => asked.push(ask("#page[2],used-#all,redis.call('dbsize')-#all")));
-    expect(story.answers([ask("redis.call('dbsize')")])).toEqual([[story.stored()[shards - 1]]]);
+    story.reshard(shards, () => {
+      tagged.push(ask("k:{a}*"));
+      all.push(ask("k:*"));
+    });
+    expect(story.answers([ask("k:*")])).toEqual([shards === 1 ? 202 : refused]);
   }
-  expect(story.answers(asked)).toEqual(asked.map(() => [2, 1, 0]));
+  expect(story.answers(tagged)).toEqual(tagged.map(() => 2));
+  for (const count of story.answers(all)) expect(count).toEqual(typeof count === "number" ? 202 : refused);
   expect(compareReplicas(story.cluster)).toEqual([]);
 });

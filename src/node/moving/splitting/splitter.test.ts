@@ -158,15 +158,14 @@ test("scripts get the same replies in 1, 2, 4 and 8 shards as in a keyspace that
       [
         `eval return(1) 2 ${keys[0]} ${key}`,
         `eval return(redis.call('get',ARGV[1])) 1 ${keys[0]} ${key}`,
-        `eval return(redis.call('keys','*{*')) 1 ${key}`,
-        `eval return(redis.call('dbsize')-#redis.call('keys','*')) 1 ${key}`,
-        `eval return(redis.call('exists',redis.call('randomkey'))) 1 ${key}`,
+        `eval return(redis.call('keys',ARGV[1])) 1 ${keys[0]} ${key}*`,
+        `eval return(redis.call('keys',ARGV[1])) 1 ${key} ${keyspace}:*`,
       ].map((text) => scene.ask("n2", text)),
     );
     return JSON.stringify(scene.answers(asked)).replaceAll(`${keyspace}:{`, "{");
   };
   const wanted = repliesIn("e");
-  expect(wanted).toMatch(/same slot.*non local key/);
+  expect(wanted).toMatch(/same slot.*non local key.*other shards/);
   expect(repliesIn("k")).toBe(wanted);
   for (const shards of [2, 4, 8]) {
     scene.alter("k", { shards });

@@ -56,7 +56,7 @@ export interface Applier {
   apply(index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run;
   /**
    * Starts a read of the current state, hiding keys that have expired by `now` (wall clock). Never changes
-   * anything. A shard answers a rehearsal with its `Trial` (data/shard/space-need.ts).
+   * anything.
    */
   read(operation: Operation, now: Millis): ReadRun;
   /** Transactions over several shards that hold keys here. */

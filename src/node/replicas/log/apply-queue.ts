@@ -5,12 +5,11 @@ import type { OrderedVocabulary } from "../../../core/replication/ordered.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import type { Applier, Run } from "../hosting/applier.ts";
+import { LARGE_WORK_POLL_MS } from "../hosting/large-work.ts";
 import { forOneTurn, prepareNext } from "../hosting/one-turn.ts";
 import type { OrderedBase } from "./ordered-base.ts";
 import type { Proposals } from "./proposals.ts";
 import { sealOf } from "./seal.ts";
-
-const LARGE_WORK_POLL_MS = 10;
 
 type Entry = Committed<OrderedVocabulary>;
 export type CommandEntry = Extract<Entry, { readonly kind: "command" }>;
@@ -188,7 +187,7 @@ export class ApplyQueue {
     if (this.#replica.isStopped) return;
     this.#isLarge = true;
     this.slowEntry = { index: entry.index, at: clock.now() };
-    if (largeWork.admits(this.#replica)) goOn();
+    if (largeWork.admits(this.#replica, this.#replica)) goOn();
     else clock.setTimer(LARGE_WORK_POLL_MS, () => this.#whenAdmitted(entry, goOn));
   }
 

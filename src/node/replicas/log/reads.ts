@@ -20,6 +20,7 @@ import type { Clock } from "../../../core/world.ts";
 import type { Blocker } from "../../../data/engine/transactions/holds.ts";
 import type { AttemptId } from "../../../data/engine/log/transaction-steps.ts";
 import type { Applier, EarlyStep, ReadRun, RunStep } from "../hosting/applier.ts";
+import { LARGE_WORK_POLL_MS } from "../hosting/large-work.ts";
 import { forOneTurn, prepareNext } from "../hosting/one-turn.ts";
 import { type Request, STILL_RUNNING } from "../request.ts";
 import { hasWaitedEnough, refuseHeld } from "./admission.ts";
@@ -42,6 +43,8 @@ const MAX_LOADING = 4;
 const MAX_SERVING_MS = 20;
 /** Reads of constant cost are too quick to read the clock after each. */
 const READS_PER_CLOCK_CHECK = 16;
+
+const MAX_WAITS_FOR_HOLDERS = 2;
 
 interface AskedReads {
   /** No unapplied entry changes what these reads access. */
@@ -70,6 +73,8 @@ interface WaitingReads {
   readonly reads: readonly Request[];
   /** Transactions that hold keys of the read, and have to end first. */
   readonly blockers?: readonly Blocker<AttemptId>[];
+  /** How often it has waited for such. */
+  readonly waits?: number;
 }
 
 /** Whether the read accepts any state, even one that lacks acknowledged transactions. */
@@ -147,7 +152,7 @@ export class Reads {
   addLocal(request: Request): void {
     const index = Math.max(indexOf(request.atLeast), request.keepsOrder ? 1 : 0);
     // This replica may be a deferred follower. Asking the leader makes it send the rest at once.
-    if (index > this.#position && this.#asked.size === 0) this.#ask([], true);
+    if (index > this.#position && this.#asked.size === 0) this.#askGroup([]);
     this.#waiting.push({
       clean: false,
       index,
@@ -166,53 +171,58 @@ export class Reads {
     if (this.#batch.length > 0) {
       const reads = this.#batch;
       this.#batch = [];
-      const others = this.#askForClean(reads);
-      if (others.length > 0) this.#ask(others, true);
+      this.#askGroup(reads);
     }
     if (this.#batchAgain.length > 0) {
       const reads = this.#batchAgain;
       this.#batchAgain = [];
-      this.#ask(reads, false);
+      this.#ask({ clean: false, asked: this.#clock.now(), requests: reads }, false);
     }
   }
 
-  /** Returns the reads for which the machine has to find out what is committed. */
-  #askForClean(reads: readonly Request[]): readonly Request[] {
+  /**
+   * Under views, a lease says that the view is still current. Unless leases are trusted, the machine first learns of
+   * every view that was made before the reads arrived.
+   */
+  #askGroup(requests: readonly Request[]): void {
+    const { hasViews, host } = this.#replica;
+    const asked = this.#clock.now();
+    this.#replica.needLease();
+    if (!hasViews || host.timings.lease) return this.#askMachine(requests, asked);
+    const id = this.#replica.newRequest();
+    this.#asked.set(id, { clean: false, asked, requests });
+    host.readViews((areCurrent) => {
+      if (this.#asked.get(id) === undefined) return;
+      this.#asked.delete(id);
+      if (areCurrent) this.#askMachine(requests, asked);
+      else for (const read of requests) read.fail("no-leader");
+      this.#replica.schedule();
+    });
+  }
+
+  /** Reads that no unapplied entry affects are asked for apart: the machine need not find out what is committed. */
+  #askMachine(requests: readonly Request[], asked: Millis): void {
+    const { machine, isReader, looksForCleanReads } = this.#replica;
     const applied = this.#queue.appliedIndex;
     const unapplied = this.#unapplied;
-    if (unapplied === null || this.#replica.machine.lastIndex === applied || this.#replica.isReader)
-      return reads;
-    if (!this.#replica.looksForCleanReads) return reads;
+    if (unapplied === null || machine.lastIndex === applied || isReader || !looksForCleanReads)
+      return this.#ask({ clean: false, asked, requests }, true);
     unapplied.update(applied);
     const clean: Request[] = [];
     const others: Request[] = [];
-    for (const read of reads) (unapplied.isUnaffected(read.operation, applied) ? clean : others).push(read);
-    if (clean.length > 0) this.#ask(clean, true, this.#replica.machine.lastIndex);
-    return others;
+    for (const read of requests)
+      (unapplied.isUnaffected(read.operation, applied) ? clean : others).push(read);
+    if (clean.length > 0) this.#ask({ clean: true, asked, requests: clean }, true);
+    if (clean.length === 0 || others.length > 0) this.#ask({ clean: false, asked, requests: others }, true);
   }
 
-  /**
-   * Requests a read index. `lease`: the leader's lease suffices; otherwise the others must confirm its
-   * leadership. `clean`: no unapplied entry up to this index changes what the reads access.
-   */
-  #ask(requests: readonly Request[], lease: boolean, clean?: LogIndex): void {
+  /** Requests a read index. `lease`: the leader's lease suffices, where leases were chosen. */
+  #ask(reads: AskedReads, lease: boolean): void {
     const id = this.#replica.newRequest();
-    this.#asked.set(id, { clean: clean !== undefined, asked: this.#clock.now(), requests });
-    this.#replica.needLease();
+    this.#asked.set(id, reads);
     this.#replica.noticeSuspension();
-    const { hasViews, host } = this.#replica;
-    if (hasViews && !host.timings.lease) this.#askInCurrentView(id);
-    else this.#replica.step({ type: "read", id, lease, ...(clean !== undefined && { clean }) });
-  }
-
-  /** Trusts no clock: the machine first learns of every view that was made before the reads arrived. */
-  #askInCurrentView(id: RequestId): void {
-    this.#replica.host.readViews((areCurrent) => {
-      if (this.#asked.get(id) === undefined) return;
-      if (areCurrent) this.#replica.step({ type: "read", id, lease: false });
-      else for (const read of this.takeAsked(id)) read.fail("no-leader");
-      this.#replica.schedule();
-    });
+    const clean = this.#replica.machine.lastIndex;
+    this.#replica.step(reads.clean ? { type: "read", id, lease, clean } : { type: "read", id, lease });
   }
 
   /** Handles the machine's read index. Returns false if `id` does not belong to these reads. */
@@ -307,7 +317,7 @@ export class Reads {
           const blockers = this.#applier.blockersOf(request.operation, now, waiting.blockers !== undefined);
           if (blockers.length > 0) {
             request.heldKey = blockers[0]!.key;
-            this.#waiting.push({ ...waiting, blockers, reads: [request] });
+            this.#awaitHolders(request, blockers, waiting);
             continue;
           }
         }
@@ -350,6 +360,15 @@ export class Reads {
     }
   }
 
+  /** A read of several keys may never find them all free. Once refused, it takes its turn in the log (`submitter.ts`). */
+  #awaitHolders(read: Request, blockers: readonly Blocker<AttemptId>[], waiting: WaitingReads): void {
+    const waits = (waiting.waits ?? 0) + 1;
+    const { key, holder } = blockers[0]!;
+    if (waits <= MAX_WAITS_FOR_HOLDERS || this.#replica.leader === null)
+      this.#waiting.push({ ...waiting, blockers, waits, reads: [read] });
+    else this.#clock.defer(() => refuseHeld(this.#replica, read, key, holder));
+  }
+
   #waitsForCount(read: Request, ranges: readonly RangeRequest[], waiting: WaitingReads): boolean {
     return this.#counting.holds(read, ranges, () => this.#waiting.push({ ...waiting, reads: [read] }));
   }
@@ -380,14 +399,24 @@ export class Reads {
     const seen = this.#position;
     let permitted = false;
     let settle: (() => void) | null = null;
+    const { largeReads } = this.#replica.host;
+    let turns = 0;
     const goOn = (step: RunStep | EarlyStep): void => {
       // A read that has timed out is given up, so that it holds up its shard no longer.
       if ((step.type === "load" || step.type === "pause") && !waiting.reads[0]!.settled) {
+        if (isLarge(step, ++turns) && !largeReads.admits(run, this.#replica)) {
+          this.#clock.setTimer(
+            LARGE_WORK_POLL_MS,
+            () => this.#replica.isStopped || this.#replica.guard(() => goOn(step)),
+          );
+          return;
+        }
         prepareNext(this.#replica, step, (loaded) =>
           this.#replica.guard(() => goOn(forOneTurn(this.#replica, run, loaded))),
         );
         return;
       }
+      largeReads.finished(run);
       this.#loading--;
       waiting.reads[0]!.hindrance = null;
       this.#waiting.push(...this.#toLoad.splice(0, 1));
@@ -485,3 +514,11 @@ export class Reads {
     return requests;
   }
 }
+
+/** A read that has run for so many turns, or loads so many records at once, may hold tens of megabytes. */
+const LARGE = { turns: 20, records: 50_000 };
+
+const isLarge = (step: Exclude<RunStep, { readonly type: "done" }>, turns: number): boolean =>
+  step.type === "load"
+    ? step.requests.reduce((sum, { limit, whole }) => sum + (whole ? limit : 0), 0) > LARGE.records
+    : turns > LARGE.turns;

@@ -1,5 +1,7 @@
 /** Quorum reads that come together, at real nodes in virtual time. */
 import { expect, test, vi } from "vitest";
+import type { AdminRequest } from "../../../api/admin.ts";
+import { PEER_VERSION } from "../../../core/world.ts";
 import { Trace } from "../../../data/merging/index.ts";
 import { DEFAULT_QUORUM_OPTIONS, type QuorumOptions } from "../../../protocols/quorum/index.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
@@ -109,3 +111,28 @@ test("reads whose answers do not fit into one message ask again alone; one that 
   expect(story.read(["get q:0", "get q:1"])).toEqual({ answers: [value, value], questions: [2, 2, 2] });
   expect(story.read(["mget q:2 q:3"]).answers).toEqual([expect.stringContaining("exceeds its limit")]);
 });
+
+test.each([12, PEER_VERSION])(
+  "at cluster version %i, a new keyspace is sloppy only if it chooses so",
+  (peerVersion) => {
+    const story = new Story({ peerVersion, defaultShards: 1 });
+    const ask = (request: AdminRequest) => story.admin("n2", request);
+    story.createKeyspace({ name: "plain", replication: "quorum", shards: 1 });
+    story.createKeyspace({ name: "chosen", replication: "quorum", shards: 1, quorum: { sloppy: true } });
+    story.createKeyspace({ name: "moved", shards: 1 });
+    const planned = ask({
+      type: "keyspace-create",
+      spec: { name: "planned", replication: "quorum" },
+      dryRun: true,
+    });
+    expect(JSON.stringify(planned)).toContain("w 2, strict");
+    for (const name of ["chosen", "moved"])
+      expect(ask({ type: "migration-start", name, to: { replication: "quorum" } })).toMatchObject({
+        ok: true,
+      });
+    const sloppy = (name: string) =>
+      story.statusOf("n1").keyspaces.find((each) => each.name === name)!.quorum?.sloppy;
+    story.until("the migration", () => sloppy("moved") !== undefined);
+    expect(["plain", "chosen", "moved"].map(sloppy)).toEqual([false, true, false]);
+  },
+);

@@ -57,6 +57,13 @@ export class Outbreak {
     return this.story.host(this.entryNode).node!.status().quarantine!;
   }
 
+  /** Lets the leader run each write first. Followers may, if their disks commit it before the leader's has it. */
+  withQuickestLeader(): this {
+    const leader = this.story.findLeader("k:killer");
+    if (leader !== undefined) for (const { disk } of this.story.othersThan(leader)) disk.setDelay(5);
+    return this;
+  }
+
   do(command: string): unknown {
     return this.story.do(this.entryNode, command);
   }

@@ -115,6 +115,7 @@ test("requests are shown only to those who may read everywhere", () => {
 
 test("crash reports reach nodes in a subset mesh", () => {
   const outbreak = new Outbreak("throw", {}, { nodes: 12, siteOf: () => ({ mesh: "subset" }) });
+  outbreak.withQuickestLeader();
   outbreak.do("incr k:killer");
   outbreak.story.pass(3000);
   expect(outbreak.do("incr k:other")).toBe(2);
@@ -136,7 +137,7 @@ describe("a logged write that crashes nodes", () => {
   test.each(KILLERS.slice(0, extent({ gate: 2, soak: KILLERS.length })))(
     "%s, %s: is skipped by all replicas, also in replays",
     (replication, kill) => {
-      const outbreak = new Outbreak(kill, { replication });
+      const outbreak = new Outbreak(kill, { replication }).withQuickestLeader();
       for (const key of ["before", "killer", "after"])
         outbreak.story.ask(outbreak.entryNode, `incr k:${key}`);
       outbreak.supervise(8);
@@ -156,8 +157,22 @@ describe("a logged write that crashes nodes", () => {
     },
   );
 
-  test("does not make its shard wait for the crashed node", () => {
+  test("is skipped too if the followers ran it before the leader's disk had it", () => {
     const outbreak = new Outbreak("throw");
+    const leader = outbreak.story.leaderOf("k:killer");
+    leader.disk.setDelay(40);
+    outbreak.do("incr k:killer");
+    outbreak.supervise(8);
+    expect(outbreak.victims).toEqual(
+      expect.arrayContaining(outbreak.holders.filter((name) => name !== leader.name)),
+    );
+    expect(outbreak.do("incr k:killer")).toMatch(REFUSED);
+    expect(outbreak.do("incr k:other")).toBe(2);
+    expect(outbreak.differences()).toEqual([]);
+  });
+
+  test("does not make its shard wait for the crashed node", () => {
+    const outbreak = new Outbreak("throw").withQuickestLeader();
     expect(outbreak.do("incr k:killer")).toMatch(/^UNKNOWN/);
     outbreak.story.pass(2000);
     expect(outbreak.do("incr k:other")).toBe(2);
@@ -200,7 +215,7 @@ describe("a logged write that crashes nodes", () => {
   });
 
   test("in a transaction over shards undoes all of it", () => {
-    const outbreak = new Outbreak("throw");
+    const outbreak = new Outbreak("throw").withQuickestLeader();
     const transaction = "msetnx k:killer 1 k:two 2 elsewhere 3";
     outbreak.story.ask(outbreak.entryNode, transaction);
     outbreak.supervise(8);
@@ -252,7 +267,7 @@ describe("a logged write that crashes nodes", () => {
   });
 
   test("that aborts ends no process once it is quarantined", () => {
-    const outbreak = new Outbreak("abort");
+    const outbreak = new Outbreak("abort").withQuickestLeader();
     outbreak.do("incr k:killer");
     outbreak.supervise(10);
     // The first has left no note, and may meet it again in its replay.

@@ -260,3 +260,22 @@ test("a step of a transaction does not wait for space that is kept for writes to
   story.pass(500);
   expect([copy, ...writes].filter(({ answer }) => answer !== 1)).toEqual([]);
 });
+
+test("full disks refuse whatever may hand out work, also with the setting of release 1.4 that let it pass", () => {
+  const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION, disk: { capacity: 100 * MIB } });
+  const setting = { type: "setting-change", name: "storage.drainWhenFull" as never, value: true } as const;
+  expect(story.admin("n1", setting).ok).toBe(true);
+  for (const command of ["rpush list a b", "xadd s 1 f v", "xgroup create s g 0"]) story.do("n1", command);
+  for (const { disk } of story.cluster.hosts) disk.setCapacity(disk.used() + 20 * MIB);
+  story.pass(2500);
+  for (const command of [
+    "rpoplpush list other",
+    "rename list other",
+    "eval return(redis.call('del','list')) 0",
+    "queue.take jobs",
+    "xreadgroup group g c streams s >",
+    "xautoclaim s g c 0 0",
+  ])
+    expect([command, story.do("n1", command)]).toEqual([command, expect.stringMatching(/^DISKFULL /)]);
+  expect([story.do("n1", "xack s g 1"), story.do("n1", "del list")]).toEqual([0, 1]);
+});

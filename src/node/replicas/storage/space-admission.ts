@@ -11,20 +11,17 @@
  * replica that it does not need, but refuses COPY and the like while that replica holds more than
  * `limits.maxOverlayBytes` that it cannot store.
  *
- * Without room, data/shard/space-need.ts says what is admitted all the same. A write that needs a trial for that waits
- * until the earlier ones of its shard have been applied, so that the trial sees what the write will.
+ * `without-room.ts` says what is admitted all the same.
  */
-import { binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { amplifiesWrites, MAX_WRITTEN_BYTES, maxBytesWritten } from "../../../data/engine/limits/cost.ts";
 import { callsOf, type Operation } from "../../../data/engine/log/batch.ts";
-import { spaceNeedOf, type Trial } from "../../../data/shard/space-need.ts";
 import { stepOf } from "../log/admission.ts";
 import type { Request } from "../request.ts";
-import type { Allowance } from "./allowance.ts";
+import { needsRoom, withoutNextJobs } from "./without-room.ts";
 
 export interface SpaceAdmissionHost {
   readonly clock: Clock;
@@ -36,13 +33,7 @@ export interface SpaceAdmissionHost {
   applied(): number;
   /** Much data is being flushed to the store, where it will take less space than is reserved for it. */
   isFlushing(): boolean;
-  readonly allowance: Allowance;
-  /** So little is free that only deletions may use it. */
-  isExhausted(): boolean;
-  /** The setting `storage.drainWhenFull`. */
-  drains(): boolean;
-  /** Null: it could not be tried. */
-  tryOut(request: Request, done: (trial: Trial | null) => void): void;
+  clusterVersion(): number;
   /** Routes a write that has waited. */
   submit(request: Request): void;
 }
@@ -69,7 +60,6 @@ export class SpaceAdmission {
   #dequeued: Request | null = null;
   readonly #reservations = new Map<Request, number>();
   #reserved = 0;
-  readonly #trials = new WeakMap<Request, Trial | null | "running">();
   /**
    * What one amplifying command is expected to write: the limit at first, then less while they write little.
    */
@@ -99,13 +89,17 @@ export class SpaceAdmission {
     const { operation } = request;
     const verdict = this.#judge(request);
     if (verdict === "passes") return true;
-    const known = argumentBytes(operation);
+    if (verdict === "excepted") {
+      request.operation = withoutNextJobs(operation, this.#host.clusterVersion());
+      return true;
+    }
     if (verdict === "waits") this.#enqueue(request);
     else if (verdict === "fits") {
-      this.#reserve(request, this.#reservationFor(operation, known), isAmplifying(operation));
-      return true;
-    } else if (verdict === "tried" && this.#passesTrial(request)) {
-      this.#reserve(request, COPIES * known, false);
+      this.#reserve(
+        request,
+        this.#reservationFor(operation, argumentBytes(operation)),
+        isAmplifying(operation),
+      );
       return true;
     } else {
       const isOwn = this.#host.ownRoom() <= this.#host.othersRoom(request.group, isAmplifying(operation));
@@ -115,42 +109,16 @@ export class SpaceAdmission {
   }
 
   /** For new and waiting writes alike: one that left its queue only to enter it again would do so without end. */
-  #judge(request: Request): "passes" | "waits" | "fits" | "tried" | "refused" {
+  #judge(request: Request): "passes" | "excepted" | "waits" | "fits" | "refused" {
     const { operation, group } = request;
     const known = argumentBytes(operation);
     const amplifies = isAmplifying(operation);
     const room = Math.min(this.#host.ownRoom(), this.#host.othersRoom(group, amplifies));
     const isSmall = known < SMALL_BYTES && !amplifies;
-    if ((isSmall && room >= 0) || freesSpace(operation)) return "passes";
-    const need = room < COPIES * known ? spaceNeedOf(callsOf(operation), this.#host.drains()) : null;
-    if (need === "nothing" || (need === "little" && !this.#host.isExhausted())) return "passes";
-    if (need === "trial") return this.#awaitsTrial(request) ? "waits" : "tried";
+    if (isSmall && room >= 0) return "passes";
+    if (!needsRoom(operation)) return room < 0 ? "excepted" : "passes";
     if (!isSmall && this.#mustWait(operation, this.#reservationFor(operation, known), room)) return "waits";
-    return need === null ? "fits" : "refused";
-  }
-
-  /** Starts the trial once it is the write's turn. */
-  #awaitsTrial(request: Request): boolean {
-    if (this.#trials.has(request)) return this.#trials.get(request) === "running";
-    for (const { group, heldKey } of this.#reservations.keys())
-      if (group === request.group && heldKey === null) return true;
-    this.#trials.set(request, "running");
-    this.#host.tryOut(request, (trial) => {
-      this.#trials.set(request, trial);
-      this.#deferDrain();
-    });
-    return this.#trials.get(request) === "running";
-  }
-
-  #passesTrial(request: Request): boolean {
-    const trial = this.#trials.get(request) as Trial | null;
-    this.#trials.delete(request);
-    if (trial === null) return false;
-    const [added, account, onlyFrees] = trial;
-    if (!onlyFrees && this.#host.isExhausted()) return false;
-    if (added > 0) return account !== null && this.#host.allowance.take(binaryString(account), added);
-    this.#host.allowance.repay(-added);
-    return true;
+    return room < COPIES * known ? "refused" : "fits";
   }
 
   #mustWait(operation: Operation, bytes: number, room: number): boolean {
@@ -262,9 +230,4 @@ function bytesOf({ args }: CommandCall): number {
   let bytes = 0;
   for (let i = 0; i < args.length; i++) bytes += args[i]!.length;
   return bytes;
-}
-
-/** Such operations reserve no space. */
-function freesSpace(operation: Operation): boolean {
-  return callsOf(operation).every(({ spec }) => spec.access === "read" || spec.frees);
 }

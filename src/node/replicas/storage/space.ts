@@ -4,20 +4,17 @@ import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { majorityOf, waitsForAll } from "../../../core/replication/in-sync.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Clock, Disk } from "../../../core/world.ts";
-import { callsOf, type Operation } from "../../../data/engine/log/batch.ts";
-import { spaceNeedOf, type Trial } from "../../../data/shard/space-need.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import type { NodeContext } from "../../context.ts";
 import { encodeRoomFrame, type RoomReport } from "../../network/peers/frames.ts";
-import { settingAt } from "../../settings.ts";
 import type { Persister } from "../hosting/persister.ts";
-import { NO_OPERATION, Request } from "../request.ts";
-import { shardStateOf } from "../shard-applier.ts";
-import { Allowance } from "./allowance.ts";
+import { NO_OPERATION, type Request } from "../request.ts";
 import { Ballast } from "./ballast.ts";
 import { DiskSpace } from "./disk-space.ts";
 import type { OpenStorage } from "./open-storage.ts";
 import { SpaceAdmission } from "./space-admission.ts";
 import { headroomOf, reserveOf } from "./volume.ts";
+import { needsRoom } from "./without-room.ts";
 
 /** The log keeps the segment that it writes, the next one, and often the one before. */
 const KEPT_SEGMENTS = 3;
@@ -29,7 +26,6 @@ export class Space {
   readonly #persister: Persister;
   readonly #own: DiskSpace;
   readonly #peers: PeerRoom;
-  readonly #allowance: Allowance;
   readonly #headroom: number;
   readonly #trimmable: () => number;
 
@@ -47,7 +43,6 @@ export class Space {
     this.#state = state;
     this.#persister = persister;
     this.#peers = new PeerRoom(clock, applied);
-    this.#allowance = new Allowance(sizes.deletionBytes / 4);
     this.#headroom = headroomOf(sizes);
     this.#trimmable = () => Math.max(0, log.stats().bytes - KEPT_SEGMENTS * sizes.logSegmentBytes);
     this.#own = new DiskSpace(clock, disk, logger, {
@@ -74,10 +69,7 @@ export class Space {
       othersRoom: (group, amplifies) => (this.#peers.isEmpty ? Infinity : this.#othersRoom(group, amplifies)),
       applied,
       isFlushing: () => state.problem === null && state.overlayBytes() > sizes.flushBytes,
-      allowance: this.#allowance,
-      isExhausted: () => (this.free ?? Infinity) < sizes.reserveBytes / 2,
-      drains: () => this.#drains,
-      tryOut: (request, done) => this.#tryOut(request, done),
+      clusterVersion: () => node.table().clusterVersion,
       submit: (request) => (node.isStopped() ? request.fail("closing") : submit(request)),
     });
   }
@@ -110,10 +102,6 @@ export class Space {
   /** At most deletions can be written here for now. */
   get isFull(): boolean {
     return this.#persister.full || this.#own.isLow;
-  }
-
-  get #drains(): boolean {
-    return settingAt(this.#node, "storage.drainWhenFull");
   }
 
   /** As `isFull`, for any node, as far as is known here. */
@@ -149,8 +137,7 @@ export class Space {
   refusesWrite(operation: Operation): { error: ErrorCode; detail: string } | null {
     const persister = this.#persister;
     const { isLow } = this.#own;
-    const need = isLow ? spaceNeedOf(callsOf(operation), this.#drains) : "nothing";
-    if (persister.full || need === "room") return { error: "disk-full", detail: "" };
+    if (persister.full || (isLow && needsRoom(operation))) return { error: "disk-full", detail: "" };
     // What does not fit on the disk stays in memory, and only deletions make it less.
     if (this.#state.overloaded && !isLow) {
       return { error: "overloaded", detail: "Applied state waits to be stored (maxOverlayBytes)." };
@@ -172,27 +159,10 @@ export class Space {
 
   sweep(): void {
     this.#peers.sweep();
-    const isFull = ({ id }: { readonly id: NodeId }): boolean => this.isFullAt(id);
-    if (this.room >= 0 && !this.#node.table().catalog.nodes.some(isFull)) this.#allowance.repay(Infinity);
   }
 
   stop(): void {
     this.#own.stop();
-  }
-
-  #tryOut({ group, operation, deadline }: Request, done: (trial: Trial | null) => void): void {
-    const replica = this.#node.replicas.ordered(group);
-    if (replica?.failure !== null || shardStateOf(replica) === null) return done(null);
-    const rehearsal: Operation = {
-      kind: "transaction",
-      mode: "rehearsal",
-      watched: [],
-      calls: callsOf(operation),
-    };
-    const read = { group, operation: rehearsal, write: false, consistency: "stale", deadline } as const;
-    replica.readLocal(
-      new Request(read, null, (reply) => done(Array.isArray(reply) ? (reply as unknown as Trial) : null)),
-    );
   }
 
   #tellRoom(): void {

@@ -37,7 +37,7 @@ export function fitToVolume(
 }
 
 /**
- * The free space below which only deletions are accepted (data/shard/space-need.ts). It covers the log's next segments, and twice the
+ * The free space below which only deletions are accepted (`without-room.ts`). It covers the log's next segments, and twice the
  * data that waits for the state store.
  */
 export const reserveOf = (sizes: StorageSizes, overlayBytes: number): number =>

@@ -1,10 +1,13 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { DatabaseKey } from "../../../core/keys/databases.ts";
+import { SetReply } from "../../../core/reply.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
+import { MAX_ELEMENTS, ofProcess } from "../../../data/engine/limits/cost.ts";
 import { attemptId, VERDICT } from "../../../data/engine/log/transaction-steps.ts";
 import { commandCall } from "../../../sim/operations/workload.ts";
 import { CommitAttempt } from "./attempt.ts";
+import { TransactionRounds } from "./rounds.ts";
 import { retryStep, type Shards, type StepCallback } from "./shards.ts";
 
 /** The steps that group 2 has got from an attempt on groups 1 to 3, once group 1 has refused it. */
@@ -60,4 +63,24 @@ test("a step for a shard that was dropped fails at once", () => {
     answers.push(answer),
   );
   expect(answers).toEqual([failure]);
+});
+
+test("a node combines only as many elements of several shards as fit its heap", () => {
+  onTestFinished(() => void (ofProcess.maxReadElements = MAX_ELEMENTS));
+  ofProcess.maxReadElements = 12;
+  const union = commandCall("sunion", "1", "2");
+  const rounds = new TransactionRounds(
+    [union, union],
+    ({ key }) => key[0] as GroupId,
+    () => true,
+  );
+  while (rounds.left.length > 0) {
+    for (const each of rounds.assign().values())
+      each.replies = each.calls.map(() => new SetReply([Uint8Array.of(1)]));
+    rounds.collect();
+  }
+  expect(rounds.replies).toEqual([
+    expect.any(SetReply),
+    expect.objectContaining({ message: expect.stringMatching(/holds 3 elements/) }),
+  ]);
 });

@@ -50,6 +50,7 @@ export interface Commit {
   readonly ack: Ack | undefined;
   /** As in `CallOptions`. */
   readonly asCommand?: boolean | undefined;
+  readonly isRun?: boolean | undefined;
   /** Absent if the decider may store all replies. */
   readonly pins?: MayHold | undefined;
   /** In place of the coordinator's own, to put the steps into the caller's trace. */
@@ -110,12 +111,14 @@ export class CommitAttempt {
   /** The decider's calls, where it does them as it decides, and prepares nothing. */
   #own: Assignment | null = null;
   #extensions = 0;
+  #preparedBy: Millis;
 
   constructor(shards: Shards, id: AttemptId, commit: Commit, end: (ending: Ending) => void) {
     this.#shards = shards;
     this.#id = id;
     this.#commit = commit;
     this.#end = end;
+    this.#preparedBy = commit.deadline;
     const { transaction, groups, groupOf, isApart } = commit;
     this.#rounds = new TransactionRounds(transaction.calls, groupOf, isApart);
     this.#parts = new Map(
@@ -125,7 +128,7 @@ export class CommitAttempt {
   }
 
   start({ inOrder, timeoutMs }: Strategy): void {
-    const { transaction, groups, groupOf, isApart, decider } = this.#commit;
+    const { transaction, groups, groupOf, isApart, decider, isRun } = this.#commit;
     const assignments = this.#rounds.assign();
     for (const call of this.#rounds.left) {
       for (const each of databaseKeysOf(call)) {
@@ -133,7 +136,9 @@ export class CommitAttempt {
         (call.spec.access === "read" ? later.reads : later.writes).push(binaryString(each.key));
       }
     }
-    const isSimple = !transaction.calls.some(isApart);
+    const isSimple = isRun !== true && !transaction.calls.some(isApart);
+    if (isRun === true)
+      this.#preparedBy = Math.min(this.#preparedBy, this.#shards.clock.now() + timeoutMs / 2);
     if (isSimple && (!inOrder || decider === groups.at(-1)))
       this.#own = assignments.get(decider) ?? { calls: [], places: [], replies: [] };
     const asked = groups.filter((group) => this.#own === null || group !== decider);
@@ -188,7 +193,8 @@ export class CommitAttempt {
   }
 
   #send(group: GroupId, step: Step, calls: readonly CommandCall[], done: StepCallback): void {
-    const { transaction, deadline, ack } = this.#commit;
+    const { transaction, ack } = this.#commit;
+    const deadline = step.type === "prepare" ? this.#preparedBy : this.#commit.deadline;
     const part = this.#parts.get(group)!;
     // A prepared part is one record, which names its keys a second time.
     for (const call of calls)

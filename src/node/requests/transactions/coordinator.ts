@@ -6,6 +6,7 @@ import type { ReplyCallback } from "../../api.ts";
 import type { RoutingTable } from "../../catalog/routing-table.ts";
 import { CommitAttempt, type Commit, type Strategy } from "./attempt.ts";
 import { pinsOf } from "./pinned-replies.ts";
+import { RunContention, TOO_MANY_RUNS } from "./run-contention.ts";
 import { finishAt, retryStep, type Shards } from "./shards.ts";
 
 /**
@@ -29,6 +30,7 @@ export class Coordinator {
   readonly #roundTrip: () => Millis;
   readonly #table: () => RoutingTable;
   #stamp = 0;
+  readonly #runs = new RunContention();
   readonly #finished = new Map<GroupId, AttemptId[]>();
 
   /** `roundTrip`: to the farthest node. */
@@ -49,7 +51,14 @@ export class Coordinator {
   commit(commit: Commit, done: ReplyCallback): void {
     const timeoutMs = COORDINATOR_TIMEOUT_MS + COORDINATOR_ROUND_TRIPS * this.#roundTrip();
     const pins = pinsOf(this.#table(), commit.groups, commit.decider);
-    this.#attempt(pins === undefined ? commit : { ...commit, pins }, { inOrder: false, timeoutMs }, done);
+    const pinned = pins === undefined ? commit : { ...commit, pins };
+    if (commit.isRun !== true) this.#attempt(pinned, { inOrder: false, timeoutMs }, done);
+    else if (!this.#runs.begin(this.#shards.clock.now())) done(TOO_MANY_RUNS, null);
+    else
+      this.#attempt(pinned, { inOrder: false, timeoutMs }, (reply, seen) => {
+        this.#runs.end(pinned);
+        done(reply, seen);
+      });
   }
 
   #attempt(commit: Commit, strategy: Strategy, done: ReplyCallback): void {
@@ -62,7 +71,8 @@ export class Coordinator {
     new CommitAttempt(shards, id, commit, (ending) => {
       if (ending.type === "committed") {
         this.counters.committed++;
-        const answersLast = this.#freesRoom(commit);
+        // What follows a run must find it applied, as it would the commands one by one.
+        const answersLast = commit.isRun === true || this.#freesRoom(commit);
         finishAt(shards, ending.participants, id, true, (everywhere) => {
           if (everywhere) this.#forget(commit.decider, id);
           if (answersLast) done(ending.reply, ending.seen);
@@ -77,7 +87,11 @@ export class Coordinator {
       }
       this.#stamp = Math.max(this.#stamp, ending.floor);
       const { code } = ending.why;
-      const mayPass = code === "no-leader" || (code === "contended" && !strategy.inOrder);
+      const mayWait = code === "contended" && !strategy.inOrder;
+      const mayPass =
+        commit.isRun === true
+          ? mayWait && this.#runs.joinsLine(commit, clock.now())
+          : mayWait || code === "no-leader";
       // A dropped shard gets no leader, and writes to a new keyspace of its name may be waiting behind this one.
       const isInVain = commit.groups.some((group) => shards.isGone(group));
       if (!mayPass || isInVain || shards.isClosing() || clock.now() + RETRY_MS >= commit.deadline) {

@@ -6,14 +6,17 @@
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { DatabaseKey } from "../../../core/keys/databases.ts";
-import { Failure, type Reply } from "../../../core/reply.ts";
+import { tooLarge } from "../../../core/reasons.ts";
+import { Failure, type Reply, SetReply } from "../../../core/reply.ts";
 import type { CommandCall, Acts, Plan, Planned, Words } from "../../../data/engine/contract.ts";
 import { type DatabaseCall, databaseKeysOf, databaseOfCall } from "../../../data/engine/database-call.ts";
+import { ofProcess } from "../../../data/engine/limits/cost.ts";
 import { withoutPause } from "../../../data/engine/limits/meter.ts";
 import { answering } from "../../../data/engine/plans.ts";
 import { holdsWholeShard } from "../../../data/engine/transactions/holds.ts";
 import { commandNamed } from "../../../data/shard/command-table.ts";
 import { claimsOf } from "../../../data/shard/transactions/whole-shards.ts";
+import { mergeReplies, partsByShard } from "../../calls/commands.ts";
 
 export type GroupOf = (key: DatabaseKey) => GroupId;
 
@@ -22,6 +25,13 @@ export const keysOf = ({ spec, args }: CommandCall): Uint8Array[] => spec.keys(a
 export function spansShards(call: DatabaseCall, groupOf: GroupOf): boolean {
   const keys = databaseKeysOf(call);
   return keys.length > 1 && new Set(keys.map(groupOf)).size > 1;
+}
+
+/** For a command with `acrossShards`: the same command at each shard, with the keys that lie there. */
+function shardByShard(call: DatabaseCall, groupOf: GroupOf): Plan<Planned> {
+  const parts = partsByShard(call, (key, database) => groupOf({ key, database }));
+  const commands = parts.map((part): Words => [call.spec.name, ...part.call.args]);
+  return { asks: [], acts: () => ({ commands, reply: (replies) => mergeReplies(call, parts, replies) }) };
 }
 
 const partOf = ({ spec }: DatabaseCall, [name, key, ...rest]: Words): Words => [
@@ -62,6 +72,7 @@ export class TransactionRounds {
   readonly #groupOf: GroupOf;
   #pending: Pending[];
   #collectors: (() => Failure | undefined)[] = [];
+  #operandElements = 0;
 
   constructor(calls: readonly DatabaseCall[], groupOf: GroupOf, isApart: (call: DatabaseCall) => boolean) {
     this.#groupOf = groupOf;
@@ -70,7 +81,7 @@ export class TransactionRounds {
       if (!isApart(call)) return [{ place, call, plan: null, acts: null }];
       this.replies[place] = call.spec.validate?.(call.args) ?? null;
       if (this.replies[place] !== null) return [];
-      const plan = call.spec.apart!(call.args, call.database);
+      const plan = call.spec.apart?.(call.args, call.database) ?? shardByShard(call, groupOf);
       return [{ place, call, plan, acts: plan.asks.length === 0 ? plan.acts([]) : null }];
     });
   }
@@ -111,7 +122,7 @@ export class TransactionRounds {
       } else if (acts === null) {
         const answers = giveAll(plan.asks);
         this.#collectors.push(() => {
-          const planned = withoutPause(() => plan.acts(answers()));
+          const planned = this.#refuseMany(answers()) ?? withoutPause(() => plan.acts(answers()));
           if (planned instanceof Failure) pending.acts = answering(planned);
           else if (planned.further === undefined) pending.acts = planned;
           else pending.plan = planned.further;
@@ -127,6 +138,21 @@ export class TransactionRounds {
       return true;
     });
     return assignments;
+  }
+
+  /** On its way from one shard to another, an element takes four times as much of the heap as in a reply. */
+  #refuseMany(answers: readonly Reply[]): Failure | null {
+    const most = Math.floor(ofProcess.maxReadElements / 4);
+    for (const answer of answers) {
+      const elements = answer instanceof SetReply ? answer.members : answer;
+      if (Array.isArray(elements)) this.#operandElements += elements.length;
+    }
+    return this.#operandElements > most
+      ? tooLarge(
+          "collection",
+          `: this node's heap holds ${most} elements of several shards. Give the keys one {tag}.`,
+        )
+      : null;
   }
 
   #conclude(place: number, acts: Acts<Planned>, replies: readonly Reply[]): Failure | undefined {

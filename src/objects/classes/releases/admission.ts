@@ -4,7 +4,6 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { timelessContext } from "../../state/calls/call-context.ts";
 import { construct } from "../../state/construct.ts";
-import { isDevelopment } from "../../state/determinism/guard.ts";
 import { refusal } from "../../state/errors.ts";
 import type { Graph } from "../../state/graph.ts";
 import { migrate } from "../../state/migration.ts";
@@ -17,6 +16,7 @@ import { type Layout, LayoutHistory } from "./layout.ts";
 import { firstPublished } from "./pruning.ts";
 import { buildEntryOf, type Keyspace, published } from "./published.ts";
 import { isNamed } from "./release.ts";
+import { resetAdvice } from "./stored-version.ts";
 
 /** So many objects are read where they have to tell, and more while they speak against the build. */
 const SAMPLE = 20;
@@ -123,9 +123,7 @@ class Build {
         (earlier.version === highest ? this.#lackOfSteps(earlier) : undefined);
       if (problem === undefined || (await firstObject(this.#site)) === undefined) continue;
       const { definition, names } = this.#site;
-      const reset = isDevelopment()
-        ? " In development, you can delete the data instead, as the starter's npm run reset does."
-        : "";
+      const reset = resetAdvice();
       const doubt = found
         ? " Only stored objects tell this. If an earlier deploy has dropped them, keep them for one deploy."
         : "";

@@ -32,6 +32,9 @@ export const remedyFor = (version: number): string =>
   `or the earlier code as version ${version + 1} with a step in migrations that converts back. ` +
   `If a step has lost data, stop all servers of version ${version}, and then restore the objects from a backup. ` +
   "kvorum object ls shows the version of each object." +
-  (isDevelopment()
+  resetAdvice();
+
+export const resetAdvice = (): string =>
+  isDevelopment()
     ? " In development, you can delete the data instead, as the starter's npm run reset does."
-    : "");
+    : "";

@@ -169,7 +169,9 @@ export class WorkAttempt extends WritingSource {
 
   #watchProgress(): void {
     const { caller, streams } = this.object.host;
-    const left = this.#steppedAt + streams.timeout - caller.driver.clock.now();
+    // It takes no step while its object waits for room on a disk.
+    const since = Math.max(this.#steppedAt, this.object.commitQueue.refusedAt);
+    const left = since + streams.timeout - caller.driver.clock.now();
     if (left <= 0) this.#listener.onStalled();
     else this.#timer = caller.driver.clock.setTimer(left, () => this.#watchProgress());
   }

@@ -5,6 +5,7 @@ import type { Answer } from "../../../api/objects/messages.ts";
 import type { Progress } from "../../../api/objects/served.ts";
 import type { Operation } from "../../../client/calls/operation.ts";
 import type { PendingWrites } from "../../../client/process/contexts.ts";
+import type { Millis } from "../../../core/replication/machine.ts";
 import { sharedTrace } from "../../classes/telemetry/traceparent.ts";
 import type { Task } from "./tasks.ts";
 import type { Extras } from "../storage/commits.ts";
@@ -74,6 +75,9 @@ export interface CommitListener {
 
 export class CommitQueue {
   isClosed = false;
+  /** When a full disk last refused a commit. */
+  refusedAt: Millis = -Infinity;
+  #waitsForRoom = false;
   readonly #store: ObjectStore;
   readonly #listener: CommitListener;
   /** Those of the commit under way come first. */
@@ -105,7 +109,7 @@ export class CommitQueue {
 
   /** A call waits for earlier writes that are not batched, since it may read them, and the cluster may refuse them. */
   get admitsCall(): boolean {
-    if (this.#holds > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
+    if (this.#holds > 0 || this.#waitsForRoom || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
     // A further refusal is likely, and each one makes all the calls behind it run again.
     if (this.#alone > 0 && !this.isEmpty) return false;
     const awaited = (this.#awaited ??= this.#entries.at(-1));
@@ -263,12 +267,24 @@ export class CommitQueue {
       bytes += next.bytes;
       for (const [field, value] of last.fields) fields.set(field, value);
     }
-    this.#store.commit(fields, last.progress, { writes, kept, traceparent, drops }, (error) =>
-      this.#listener.guard(() => this.#onAnswer(error, count, bytes)),
+    this.#store.commit(
+      fields,
+      last.progress,
+      { writes, kept, traceparent, drops, waits: (now) => this.#onFull(now) },
+      (error) => this.#listener.guard(() => this.#onAnswer(error, count, bytes)),
     );
   }
 
+  /** Whether the commit waits for room (../SPEC.md, SV4). Only calls that nobody waits for any more would not run again. */
+  #onFull(now: Millis): boolean {
+    this.refusedAt = now;
+    return (this.#waitsForRoom = this.#entries.some(
+      ({ ended: { task } }) => task.kind !== "call" || task.request.kind === "message" || task.deadline > now,
+    ));
+  }
+
   #onAnswer(error: Error | null, count: number, bytes: number): void {
+    this.#waitsForRoom = false;
     const entries = this.#entries.splice(0, error === null ? count : Infinity);
     this.#bytes = error === null ? this.#bytes - bytes : 0;
     this.#writing.ended = entries.at(-1)?.writers ?? this.#writing.ended;

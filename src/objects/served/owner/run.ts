@@ -459,7 +459,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   async identify(keyspace: string, object: string): Promise<MadeCall> {
-    if (this.isAborted) throw new KvorumError("aborted", "The method that makes this call was aborted.");
+    if (this.isAborted) throw callerAborted();
     const made = { origin: this.origin, sequence: this.#nextSequence(keyspace, object), stamp: this.stamp };
     this.#keepTime();
     // The arguments may stem from changes of earlier calls, which must not be seen before they commit.
@@ -494,3 +494,6 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     this.beforeEffect?.();
   }
 }
+
+export const callerAborted = (): KvorumError =>
+  new KvorumError("aborted", "The method that makes this call was aborted.");

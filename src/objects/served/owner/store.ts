@@ -27,6 +27,7 @@ import { word } from "../../../client/calls/operation.ts";
 import { accepted } from "../../../client/calls/replies.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
 import type { Lookups } from "../../../client/directory/lookups.ts";
+import { isDiskFull, ROOM_RETRY_MS } from "../../../client/machine/outcome.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { remedyFor } from "../../classes/releases/stored-version.ts";
@@ -317,7 +318,8 @@ export class ObjectStore {
 
   /** One at a time. Never calls back before it returns. */
   commit(fields: Fields, progress: Progress, extras: Extras, done: (error: Error | null) => void): void {
-    const { commits } = this.#backend;
+    const { commits, caller } = this.#backend;
+    const { clock } = caller.driver;
     const stored = this.#progress;
     const expiry = progress.isBlank
       ? BLANK_LIFETIME_MS
@@ -336,6 +338,8 @@ export class ObjectStore {
     this.#claim = null;
     const write = (): void =>
       commits.commit({ key: this.#key, version: this.version }, change, (outcome) => {
+        if (isDiskFull(outcome) && extras.waits?.(clock.now()))
+          return void clock.setTimer(ROOM_RETRY_MS, write);
         if (typeof outcome !== "number") return done(outcome);
         this.version = outcome;
         this.commitCount++;

@@ -84,7 +84,8 @@ export class DueIndex {
     this.#caller = caller;
     this.key = names.inside(ALARMS_KEY);
     this.#target = { kind: "keys", keyspace: names.keyspace, keys: [this.key] };
-    const write = (call: Call<unknown>) => caller.write(this.#target, this.#command(call), "harmless");
+    const write = (call: Call<unknown>) =>
+      caller.write(this.#target, this.#command(call), "harmless", { failsIfFull: true });
     this.#add = writeBatcher(caller.driver, PAGE, (entries) => write(sortedSetCalls.add(entries)));
     this.#remove = writeBatcher(caller.driver, PAGE, (members) => write(sortedSetCalls.remove(members)));
   }

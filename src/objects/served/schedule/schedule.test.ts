@@ -458,10 +458,13 @@ describe("timers", () => {
       expect(new Date(at).toUTCString()).toMatch(/^Mon.* 03:30:00/);
       const mistakes: [TimerOptions, string][] = [
         [{ cron: "61 * * * *" }, '"61" is no minute'],
+        [{ cron: "0 12 * * ? *" }, "has a year"],
+        [{ cron: "@daily", timeZone: "BST" }, "name a place"],
         [{ cron: "0 0 30 2 *" }, "is never due"],
         [{ cron: "@daily", timeZone: "Mars" }, "is no time zone"],
         [{ after: 1, every: 100 }, "give one of"],
         [{ at: new Date(0), method: "missing" }, 'no method "missing"'],
+        [{ at: 1_800_000_000 }, "not seconds"],
         [{ after: NaN }, "after is milliseconds"],
       ];
       for (const [options, problem] of mistakes)

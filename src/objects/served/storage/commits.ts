@@ -34,6 +34,8 @@ export interface Extras {
   readonly traceparent: string | undefined;
   /** The hash is deleted, which takes constant time, and written anew without these tables and indexes. */
   readonly drops?: readonly number[] | undefined;
+  /** Whether to try again, each time that a full disk refuses the commit. */
+  readonly waits?: (now: Millis) => boolean;
 }
 
 export const NO_EXTRAS: Extras = { writes: [], kept: [], traceparent: undefined };
@@ -170,7 +172,7 @@ export class Commits {
     const traceparent = commits.map(({ change }) => change.extras.traceparent).reduce(sharedTrace);
     const options =
       commits.length > 1
-        ? { traceparent, failsIfClosed: true }
+        ? { traceparent, failsIfClosed: true, failsIfFull: true }
         : optionsOf(this.#caller, commits[0]!.change, traceparent);
     return this.#caller.write(target, this.#transactionOf(commits), "conditional", options).then(arrayOf);
   }
@@ -224,10 +226,11 @@ const optionsOf = (
   isLarge && extras.writes.length === 0
     ? ({
         traceparent,
+        failsIfFull: true,
         delivery: "at-most-once",
         timeout: Math.min(defaultTimeout, MAX_UNREPEATED_MS),
       } as const)
-    : { traceparent };
+    : { traceparent, failsIfFull: true };
 
 const USUAL_NAMES = /* @__PURE__ */ new Map(
   /* @__PURE__ */ USUAL_FIELDS.map((field) => [field, bytesOfText(field)]),

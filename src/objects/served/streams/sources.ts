@@ -14,6 +14,8 @@ import { ReadTurns } from "./read-turns.ts";
 import type { Source } from "./stream.ts";
 import { interrupted } from "./wire.ts";
 
+const HAS_LEFT = "its object has left the server";
+
 /** Notes which fields of its caller a generator reads, so that a gateway can end it when one of those changes. */
 class CallerReads {
   /** Has "id" as soon as the generator gets its caller, since it may then depend on which fields there are. */
@@ -111,7 +113,7 @@ export class WritingSource implements Source, Writer {
         this.object.queue.settle(task, null);
         if (!this.hasEnded) resolve(this.#step(cancels || this.isCancelled));
       };
-      const task = stepTask(this.object.host, start, () => this.interrupt("its object has left the server"));
+      const task = stepTask(this.object.host, start, () => this.interrupt(HAS_LEFT));
       this.object.add(task);
     });
   }
@@ -205,7 +207,7 @@ export class WritingSource implements Source, Writer {
         if (draft.readsUnderWay === 0) draft.objects.onPause();
         generators.commitOpen();
       },
-      onRefused: () => this.interrupt("its object has left the server"),
+      onRefused: () => this.interrupt(HAS_LEFT),
     });
     draft.objects.join(() => this.started!.generator.isStepping);
     draft.stepping = {

@@ -408,8 +408,7 @@ export class OpenTable implements Table<unknown> {
     const since = driver.clock.now();
     for (let pause = 1; ; pause = Math.min(2 * pause, 50)) {
       await driver.sleep(pause);
-      if (!revisions.isLoaded || driver.closed)
-        throw new SupersededError("its object has to be loaded again");
+      if (!revisions.isLoaded || driver.closed) throw new SupersededError();
       const table = named(revisions.latest.stored, this.#name);
       if (isUsable(table, field)) break;
       this.#draft.onIndexWait(refusal(new UnbuiltIndexError(table!, field)), driver.clock.now() - since);

@@ -225,8 +225,7 @@ export class Revisions {
 
   /** Resolves when the latest revision is committed. */
   async committed(): Promise<void> {
-    if (!(await this.#owner.committed()) || !this.isLoaded)
-      throw new SupersededError("its object has to be loaded again");
+    if (!(await this.#owner.committed()) || !this.isLoaded) throw new SupersededError();
   }
 
   onCommitted(): void {

@@ -36,7 +36,7 @@ export interface TablesActivation {
 
 /** What a run has seen no longer exists. One that only reads begins again. */
 export class SupersededError extends KvorumError {
-  constructor(why: string) {
+  constructor(why = "its object has to be loaded again") {
     super("aborted", `A table could not be read, since ${why}.`);
     refusal(this);
   }
@@ -59,5 +59,5 @@ export async function readConfirmed<R>(activation: TablesActivation, call: Call<
       await backend.caller.driver.sleep(RETRY_MS);
     }
   }
-  throw new SupersededError("its object has to be loaded again");
+  throw new SupersededError();
 }

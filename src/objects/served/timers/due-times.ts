@@ -1,5 +1,7 @@
 /** When a timer is due. */
 import { nextTime, parseCron, parseOffsets, type Refuse } from "../../../api/types/queue/cron.ts";
+import { refuseAmbiguous } from "../../../api/types/queue/cron-dialects.ts";
+import { isInSeconds } from "../../../api/types/queue/limits.ts";
 import { offsetsOf } from "../../../api/types/queue/zones.ts";
 import { KvorumError } from "../../../core/errors.ts";
 
@@ -43,6 +45,7 @@ export function firstTime(
   if (cron !== undefined) {
     if (typeof cron !== "string" || cron.length > MAX_CRON_LENGTH)
       refuse('cron is a text, such as "0 9 * * mon"');
+    refuseAmbiguous(cron, timeZone, refuse);
     const schedule = { cron, ...(timeZone !== undefined && { timeZone }) };
     const first = timeAfter(schedule, now);
     return first === Infinity ? refuse("is never due", cron) : { at: first, schedule };
@@ -54,7 +57,9 @@ export function firstTime(
     return { at: Math.ceil(now + every), schedule: { every, from: now } };
   }
   const given = at instanceof Date ? at.getTime() : (at ?? after);
-  if (!isTime(given)) refuse("at is a Date or milliseconds since 1970, and after is milliseconds");
+  // A test's clock may start at 0.
+  if (!isTime(given) || (after === undefined && isInSeconds(given) && now > 0 && !isInSeconds(now)))
+    refuse("at is a Date or milliseconds (not seconds) since 1970, and after is milliseconds");
   return { at: Math.max(now, Math.ceil(at === undefined ? now + given : given)) };
 }
 

@@ -37,8 +37,6 @@ interface Pace {
   skipped?: string | undefined;
 }
 
-const superseded = (): Error => new SupersededError("its object has to be loaded again");
-
 export class TriggerRunner implements Triggers {
   /** Whether a step of the backlog is running. No other task starts meanwhile. */
   hasTurn = false;
@@ -60,7 +58,7 @@ export class TriggerRunner implements Triggers {
   }
 
   get #tables(): ObjectTables {
-    if (this.#activation.isClosed || this.#object.host.caller.driver.closed) throw superseded();
+    if (this.#activation.isClosed || this.#object.host.caller.driver.closed) throw new SupersededError();
     return this.#activation.tables!;
   }
 
@@ -234,7 +232,7 @@ export class TriggerRunner implements Triggers {
         this.hasTurn = true;
         resolve(task);
       };
-      const task = stepTask(object.host, start, () => reject(superseded()));
+      const task = stepTask(object.host, start, () => reject(new SupersededError()));
       task.backlog = backlog;
       if (isFirst) object.queue.putBack([task]);
       else object.queue.admit(task);

@@ -38,6 +38,14 @@ type Holder = Record<string, unknown>;
 type TemporalValue = { add(duration: { milliseconds: number }): unknown };
 type Resolved = readonly (readonly [holder: Holder, name: string, replacement: unknown])[];
 
+export const TEMPORAL_CLOCKS = [
+  "instant",
+  "plainDateISO",
+  "plainDateTimeISO",
+  "plainTimeISO",
+  "zonedDateTimeISO",
+];
+
 /** `date` is the `Date` for which they were made. Fake timers replace it. */
 let traps: { readonly date: DateConstructor; readonly list: Resolved } | undefined;
 
@@ -71,7 +79,7 @@ function trapsOf(date: DateConstructor): Resolved {
     // Refused in trials too: two tosses of a coin agree too often for a comparison.
     [Math, "random", () => refuse(problemOf("Math.random()", "context().random()"))],
     watched("performance", "now", "context().now"),
-    ...["instant", "plainDateISO", "plainDateTimeISO", "plainTimeISO", "zonedDateTimeISO"].map((name) =>
+    ...TEMPORAL_CLOCKS.map((name) =>
       watched("Temporal.Now", name, "Temporal.Instant.fromEpochMilliseconds(context().now)"),
     ),
     watched("crypto", "randomUUID", ids),
@@ -81,12 +89,16 @@ function trapsOf(date: DateConstructor): Resolved {
 
 const resolved = (all: readonly Replacement[]): Resolved =>
   all.flatMap(([object, name, replacement]) => {
-    // The holder may be a prototype: an assignment to the object itself would leave a property behind.
-    let holder = object ?? null;
-    while (holder !== null && !Object.hasOwn(holder, name)) holder = Object.getPrototypeOf(holder) as object;
-    const isWritable = holder !== null && Object.getOwnPropertyDescriptor(holder, name)!.writable === true;
-    return isWritable ? [[holder as Holder, name, replacement] as const] : [];
+    const holder = writableHolder(object, name);
+    return holder === null ? [] : [[holder, name, replacement] as const];
   });
+
+/** The holder may be a prototype: an assignment to the object itself would leave a property behind. */
+export function writableHolder(object: unknown, name: string): Holder | null {
+  let holder = (object ?? null) as Holder | null;
+  while (holder !== null && !Object.hasOwn(holder, name)) holder = Object.getPrototypeOf(holder) as Holder;
+  return holder !== null && Object.getOwnPropertyDescriptor(holder, name)!.writable === true ? holder : null;
+}
 
 function replacing<R>(list: Resolved, body: () => R): R {
   const originals = list.map(([holder, name]) => holder[name]);

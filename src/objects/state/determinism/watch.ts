@@ -5,6 +5,7 @@
  */
 import { asyncHooks, type AsyncStorage, builtin, promiseHooks } from "../../../client/process/modules.ts";
 import { isThenable } from "../../../client/user-code.ts";
+import { TEMPORAL_CLOCKS, writableHolder } from "./guard.ts";
 
 interface Watch {
   readonly onUse: (what: string) => void;
@@ -18,7 +19,6 @@ type Holder = Record<string, unknown>;
 type Callable = (...args: unknown[]) => unknown;
 
 const [CLOCK, RANDOM] = ["a clock", "random numbers"];
-const TEMPORAL_CLOCKS = ["instant", "plainDateISO", "plainDateTimeISO", "plainTimeISO", "zonedDateTimeISO"];
 
 /** The use of a date from within the run. That is how `new Date()` shows, but a stored date may be as recent. */
 export const PRESENT_DATE = "a clock, by new Date()";
@@ -97,11 +97,8 @@ interface Slot {
 
 function slotsIn(object: unknown, names: readonly string[], handler: ProxyHandler<Callable>): Slot[] {
   return names.flatMap((name) => {
-    // An assignment to an object that inherits the function would leave a property behind.
-    let holder = (object ?? null) as Holder | null;
-    while (holder !== null && !Object.hasOwn(holder, name)) holder = Object.getPrototypeOf(holder) as Holder;
-    const isWritable = holder !== null && Object.getOwnPropertyDescriptor(holder, name)!.writable === true;
-    return isWritable ? { holder: holder!, name, handler, real: undefined, trap: undefined } : [];
+    const holder = writableHolder(object, name);
+    return holder === null ? [] : { holder, name, handler, real: undefined, trap: undefined };
   });
 }
 

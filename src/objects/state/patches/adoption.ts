@@ -16,7 +16,15 @@ import {
 import { newPart } from "../proxies/proxies.ts";
 import { atOnce, VALUES_PER_STEP, type Work } from "../slices.ts";
 import { binaryTypeOf, bytesIn } from "../values/binary.ts";
-import { checkLength, type Kind, kindOf, type Path, scalarText, unstorable } from "../values/storable.ts";
+import {
+  checkLength,
+  type Kind,
+  kindOf,
+  type Path,
+  scalarText,
+  symbolKey,
+  unstorable,
+} from "../values/storable.ts";
 import { repeatsClass } from "../values/value-classes.ts";
 
 const NO_PATH: Path = [];
@@ -167,7 +175,7 @@ export const dataGetters = new WeakSet<object>();
 function membersOf(object: Members): unknown[] {
   const slots: unknown[] = [];
   for (const key of Reflect.ownKeys(object)) {
-    if (typeof key === "symbol") throw unstorable("A member whose key is a symbol cannot be stored.", [key]);
+    if (typeof key === "symbol") throw symbolKey(key);
     const descriptor: { get?: object; value?: unknown; enumerable?: boolean } =
       Object.getOwnPropertyDescriptor(object, key)!;
     if (descriptor.get !== undefined && dataGetters.has(descriptor.get)) descriptor.value = object[key];

@@ -11,7 +11,7 @@ import { asStored } from "../calls/scope.ts";
 import { type Accessors, Change, HOLE, type Members, Part, partOf, type Tracker } from "../parts/part.ts";
 import { isLarge, type Usage } from "../parts/usage.ts";
 import { viewOf } from "../values/binary.ts";
-import { type Kind, unstorable } from "../values/storable.ts";
+import { type Kind, symbolKey, unstorable } from "../values/storable.ts";
 import { isTable } from "../values/table-field.ts";
 import { accessorsOf, allAccessorsOf } from "../values/value-classes.ts";
 import { ARRAY_METHODS, setElement } from "./array-methods.ts";
@@ -112,7 +112,7 @@ function remove(part: Part | null, key: unknown): boolean {
 function assign(raw: object, key: string | symbol, value: unknown): true {
   const part = writable(raw);
   noteUse(raw, key);
-  if (typeof key === "symbol") throw unstorable("A member whose key is a symbol cannot be stored.", [key]);
+  if (typeof key === "symbol") throw symbolKey(key);
   if (part?.kind === "array") setElement(part, key, value);
   else put(part, key, value);
   return true;

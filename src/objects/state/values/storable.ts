@@ -26,6 +26,9 @@ const RICH_KINDS = { Date: "date", Map: "map", Set: "set", Uint8Array: "bytes" }
 export const unstorable = (cause: string, path: Path): InvalidValueError =>
   refusal(invalidValue(cause, [...path]));
 
+export const symbolKey = (key: symbol): InvalidValueError =>
+  unstorable("A member whose key is a symbol cannot be stored.", [key]);
+
 export const tooDeep = (path: Path): InvalidValueError =>
   unstorable(`This is nested deeper than ${MAX_DEPTH} levels.`, path.slice(0, 3));
 

@@ -87,8 +87,8 @@ function post<Input>(name: string, definition: Definition<Input>): Route {
     query: takesChunk && input instanceof z.ZodObject ? input : (definition.query ?? NOTHING),
     body: takesChunk ? "bytes" : input,
     answers: { [answer === null ? 204 : 200]: { description: "Done.", schema: answer } },
-    async handle(parts, { query, body = Buffer.alloc(0), headers }) {
-      const given = takesChunk ? query : parseJson(body as Buffer, headers);
+    async handle(parts, { query, body = Buffer.alloc(0), headers, response }) {
+      const given = takesChunk ? query : await parseJson(body as Buffer, { headers, response });
       if (given instanceof HttpProblem) throw given;
       return definition.run(parts, parsed(input, given), body as Buffer, query);
     },

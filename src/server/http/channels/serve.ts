@@ -132,9 +132,9 @@ export function serveChannels(app: FastifyInstance, node: KvorumNode, authentica
   });
   void app.register(async (inner) => {
     inner.removeAllContentTypeParsers();
-    inner.addContentTypeParser("*", async ({ headers }: FastifyRequest, payload: IncomingMessage) => {
-      const body = await readBody(payload, headers, MESSAGE_BODY);
-      return body instanceof Buffer ? parseJson(body, headers) : body;
+    inner.addContentTypeParser("*", async (request: FastifyRequest, payload: IncomingMessage) => {
+      const body = await readBody(payload, request.headers, MESSAGE_BODY);
+      return body instanceof Buffer ? parseJson(body, request) : body;
     });
     inner.post(publish.path, async (request) => {
       const { channel, message } = check(publish.body, request.body, "the body");

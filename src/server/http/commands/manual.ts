@@ -39,7 +39,7 @@ const WARNINGS: ReadonlyMap<string, string> = new Map([
   ["keys", "It reads every key of the cluster. SCAN does so a page at a time."],
   ["debug", "It is meant for tests."],
   ["config|set", "It changes this node for all of its clients."],
-  ["client|pause", "It holds back the commands of all Redis clients of this node."],
+  ["client|pause", "It holds back the commands of all Redis clients."],
   ["client|kill", "It disconnects other clients."],
   ["script|flush", "It removes the scripts of all clients."],
   ["function|flush", "It removes all libraries of functions."],

@@ -11,14 +11,13 @@ import type { GroupId } from "../../../core/ids.ts";
 import type { Ack } from "../../../core/replication/machine.ts";
 import type { Consistency } from "../../../core/replication/replications.ts";
 import { Failure, NullArray, type Reply } from "../../../core/reply.ts";
-import { parseSimpleDuration } from "../../../core/text/quantities.ts";
 import type { Args, CommandCall } from "../../../data/engine/contract.ts";
 import { callIn } from "../../../data/engine/database-call.ts";
 import { commandNamed } from "../../../data/shard/command-table.ts";
 import type { CallOptions } from "../../../node/api.ts";
 import { type HttpProblem, httpProblem, problem } from "../problems.ts";
 import { type Fence, fencesOf } from "./fences.ts";
-import { timeout, WRITING } from "./inputs.ts";
+import { asSentBy14, duration, timeout, WRITING } from "./inputs.ts";
 import { type Checked, type Incoming, route } from "./route.ts";
 import * as lockCalls from "../../../api/types/lock/calls.ts";
 
@@ -164,7 +163,7 @@ export function timeoutOf({ incoming, query }: Request): { readonly timeout?: nu
   if (query.timeout !== undefined) return { timeout: query.timeout };
   const header = incoming.headers["kvorum-timeout"];
   if (header === undefined) return {};
-  const result = timeout.safeParse(header);
+  const result = timeout.safeParse(asSentBy14(header, 4));
   if (result.success) return { timeout: result.data };
   throw malformed("Kvorum-Timeout", result.error.issues[0]!.message);
 }
@@ -180,9 +179,9 @@ export function idempotencyOf({ headers }: Incoming): IdempotencyEnvelope | null
     throw malformed("Idempotency-Key", "expected 1 to 128 visible ASCII characters");
   const envelope = { kind: "idempotency", key: binaryBytes(key) } as const;
   if (expires === undefined) return { ...envelope, lifetime: DEFAULT_REMEMBERED_MS };
-  const lifetime = typeof expires === "string" ? parseSimpleDuration(expires) : null;
-  if (lifetime === null || lifetime === 0 || lifetime > MAX_IDEMPOTENCY_LIFETIME_MS)
-    throw malformed("Idempotency-Expires", "expected a duration such as 10m or 24h, of at most 7d");
+  const { data: lifetime, error } = duration.safeParse(expires);
+  if (lifetime === undefined || lifetime > MAX_IDEMPOTENCY_LIFETIME_MS)
+    throw malformed("Idempotency-Expires", error?.issues[0]!.message ?? "expected at most 7d");
   return { ...envelope, lifetime };
 }
 

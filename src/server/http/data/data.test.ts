@@ -208,16 +208,45 @@ describe("expiry", () => {
     expect(await ttl()).toBeLessThanOrEqual(3_600_000);
     expect((await endpoint.ask("POST", `${path}/expire`, { ttl: null })).json()).toEqual({ changed: true });
     expect(await ttl()).toBeNull();
-    expect((await endpoint.ask("POST", `${path}/expire`, { ttl: 60_000 })).json()).toEqual({ changed: true });
+    expect((await endpoint.ask("POST", `${path}/expire`, { ttl: "60s" })).json()).toEqual({ changed: true });
     expect(await ttl()).toBeLessThanOrEqual(60_000);
   });
 });
 
 describe("a duration", () => {
-  it("has a unit or is in milliseconds, and the answer shows how it was read", async () => {
+  it("without a unit is refused in the query, in headers and in JSON, with both spellings", async () => {
+    const answers = await Promise.all([
+      endpoint.ask("PUT", "/default/keys/t?ttl=600", "x"),
+      endpoint.ask("PUT", "/default/keys/t", "x", { "kvorum-timeout": "600" }),
+      endpoint.ask("PUT", "/default/keys/t", "x", { "idempotency-key": "k", "idempotency-expires": "600" }),
+      ...[600, "600"].flatMap((given) => [
+        endpoint.ask("POST", "/default/keys/t/expire", { ttl: given }),
+        endpoint.ask("POST", "/default/queues/q/jobs", { data: "x", delay: given }),
+      ]),
+    ]);
+    for (const { status, text } of answers)
+      expect([status, text]).toEqual([400, expect.stringContaining("600s or 600ms")]);
+  });
+
+  it("may be 0, or the timeout that the command line of 1.4.0 sends", async () => {
+    const job = await endpoint.ask(
+      "POST",
+      "/default/queues/q/jobs",
+      { data: "x", delay: 0 },
+      { "kvorum-timeout": "5000" },
+    );
+    expect(job.status).toBeLessThan(300);
+  });
+
+  it.each([1_900_000_000, "2030-01-31T08:00:00", "2030-01-31"])("and the time %s are refused", async (at) => {
+    const { text } = await endpoint.ask("POST", "/default/queues/q/jobs", { data: "x", at });
+    expect(text).toContain("(not seconds) since 1970, or a time with its zone");
+  });
+
+  it("has a unit, and the answer shows how it was read", async () => {
     const understood = async (ttl: string): Promise<string | null> =>
       (await endpoint.ask("PUT", `/default/keys/t?ttl=${ttl}`, "x")).headers.get("kvorum-expires-in");
-    const given = ["30", "500ms", "30s", "5m", "90m", "2h", "36h", "7d"];
+    const given = ["30ms", "500ms", "30s", "5m", "90m", "2h", "36h", "7d"];
     expect(await Promise.all(given.map(understood))).toEqual([
       "30ms",
       "500ms",
@@ -228,7 +257,7 @@ describe("a duration", () => {
       "36h",
       "7d",
     ]);
-    const later = await endpoint.ask("POST", "/default/keys/t/expire", { ttl: 2_000 });
+    const later = await endpoint.ask("POST", "/default/keys/t/expire", { ttl: "2000ms" });
     expect(later.headers.get("kvorum-expires-in")).toBe("2s");
     expect((await endpoint.ask("GET", "/default/keys/t")).headers.get("kvorum-expires-in")).toMatch(
       /^\d+m?s$/,

@@ -2,18 +2,37 @@
 import { z } from "zod";
 import { orNull } from "../../../core/caught.ts";
 import { ACKS } from "../../../core/replication/replications.ts";
-import { parseSimpleDuration } from "../../../core/text/quantities.ts";
+import { durationAmbiguity, parseSimpleDuration } from "../../../core/text/quantities.ts";
 
-const DURATION_EXPECTED = "expected a duration such as 1500, 1500ms, 30s, 5m, 2h or 7d";
+/** A number in JSON has no unit either, and most languages would mean seconds by it. */
+function notDuration({ input }: { readonly input?: unknown }): string {
+  const why =
+    typeof input === "string" || typeof input === "number" ? durationAmbiguity(String(input)) : null;
+  return why ?? "expected a duration such as 1500ms, 30s, 5m, 2h or 7d";
+}
 
-export const duration = z
-  .string()
-  .refine((given) => parseSimpleDuration(given) !== null, DURATION_EXPECTED)
+const durationText = z
+  .string({ error: notDuration })
+  .refine((given) => parseSimpleDuration(given) !== null, { error: notDuration });
+
+export const duration = durationText
   .transform((given) => parseSimpleDuration(given)!)
   .refine((milliseconds) => milliseconds > 0, "expected a duration above 0");
 
-/** In JSON a number of milliseconds will do as well. */
-export const jsonDuration = z.union([z.int().min(1), duration], DURATION_EXPECTED);
+/** A duration in JSON that may be 0. */
+export const span = z
+  .union([z.literal(0), durationText], { error: notDuration })
+  .transform((given) => parseSimpleDuration(String(given))!);
+
+/**
+ * For the two limits that the command line and the console of 1.4.0 send as bare milliseconds. A number of so many
+ * digits is refused everywhere else.
+ */
+export const asSentBy14 = <Given>(given: Given, digits: number): Given | string =>
+  typeof given === "string" && given.length >= digits && /^\d+$/.test(given) ? `${given}ms` : given;
+
+export const TIME_EXPECTED =
+  "expected milliseconds (not seconds) since 1970, or a time with its zone, such as 2030-01-31T08:00:00Z";
 
 /** Longer waits would outlive the connection's own timeout. */
 const MAX_TIMEOUT_MS = 25_000;

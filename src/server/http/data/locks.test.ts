@@ -24,7 +24,7 @@ test("a long poll gets the lock when it is released, and the old token is fenced
   expect((await endpoint.ask("POST", `${LOCK}/release`, { token })).json()).toEqual({ released: true });
   expect((await waiting).json()).toEqual({ key: "other:report", token: expect.any(Number) });
   expect((await endpoint.ask("GET", `${LOCK}/check?token=${token}`)).code()).toBe("fenced");
-  expect((await endpoint.ask("POST", `${LOCK}/renew`, { token, ttl: 5000 })).code()).toBe("fenced");
+  expect((await endpoint.ask("POST", `${LOCK}/renew`, { token, ttl: "5s" })).code()).toBe("fenced");
   expect((await endpoint.ask("GET", "/other/keys?type=lock")).json()).toMatchObject({ keys: ["report"] });
 });
 

@@ -4,7 +4,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import { MAX_HOLDERS } from "../../../api/types/lock/limits.ts";
 import * as lockCalls from "../../../api/types/lock/calls.ts";
 import { ask, block, malformed, read, write } from "./calls.ts";
-import { bytesOut, COMMON, cursorOut, jsonDuration, jsonOf, wait } from "./inputs.ts";
+import { bytesOut, COMMON, cursorOut, duration, jsonOf, wait } from "./inputs.ts";
 import { bytes } from "../../schemas/fields.ts";
 import { describedPage, LISTING } from "./keys.ts";
 import { answering, type DataRoute, route } from "./route.ts";
@@ -12,7 +12,7 @@ import { answering, type DataRoute, route } from "./route.ts";
 const group = "Locks";
 
 const token = z.int().min(1).meta({ description: "The fencing token: greater for each new holder." });
-const ttl = jsonDuration.meta({ description: "The lease, such as 10s: from 100ms to 7d." });
+const ttl = duration.meta({ description: "The lease, such as 10s: from 100ms to 7d." });
 const value = bytes
   .optional()
   .meta({ description: "For observers, such as a leader's address. At most 8 KiB." });

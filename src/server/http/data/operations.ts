@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { Reply } from "../../../core/reply.ts";
 import { isAbsentVersion } from "../../../data/engine/keys/keys.ts";
 import { ADDED, commandOf, operationKind, type OperationKind, REMOVED } from "./calls.ts";
-import { bytesOut, integer, integerOf, integerOut, jsonDuration, jsonOf } from "./inputs.ts";
+import { bytesOut, duration, integer, integerOf, integerOut, jsonOf } from "./inputs.ts";
 import { bytes } from "../../schemas/fields.ts";
 import { ledgerOperations } from "./ledgers.ts";
 import { listOperations } from "./lists.ts";
@@ -31,7 +31,7 @@ const KINDS: Readonly<Record<string, OperationKind>> = {
     result: (version) => ({ version: isAbsentVersion(version) ? null : version }),
   }),
   put: operationKind({
-    takes: { value: bytes, ttl: jsonDuration.optional() },
+    takes: { value: bytes, ttl: duration.optional() },
     call: ({ value, ttl }) => stringCalls.set(value, { px: ttl }),
     gives: z.strictObject({}),
     result: () => ({}),

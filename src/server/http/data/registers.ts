@@ -7,6 +7,8 @@ import { isMerging } from "../../../core/replication/replications.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { exactDuration } from "../../../core/text/quantities.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
+import { MAX_VALUES } from "../../options/heap.ts";
+import { countValues } from "../json.ts";
 import { JSON_TYPE, typeOf } from "../body.ts";
 import { type HttpProblem, httpProblem, problem } from "../problems.ts";
 import { accepts, names } from "./accept.ts";
@@ -21,7 +23,7 @@ import {
   transact,
   write,
 } from "./calls.ts";
-import { duration, jsonDuration, READING, WRITING } from "./inputs.ts";
+import { duration, READING, WRITING } from "./inputs.ts";
 import { type Answer, answering, type Checked, type DataRoute, route } from "./route.ts";
 
 // Entity tags. A key's tag is its version, which changes with every write, even across deletion, and never
@@ -117,9 +119,7 @@ const put = route("PUT /keys/{key}", {
   query: {
     ...WRITING,
     ttl: duration.optional().meta({
-      description:
-        "The key expires after this time: `30s`, `5m`, `500ms`; without a unit, milliseconds. The answer's " +
-        "`Kvorum-Expires-In` says what was understood.",
+      description: "The key expires after this time: `30s`, `5m`, `500ms`.",
     }),
     keepTtl: flag.meta({ description: "The key keeps its expiry." }),
   },
@@ -187,7 +187,7 @@ const expire = route("POST /keys/{key}/expire", {
   query: WRITING,
   headers: ["idempotency-key", "kvorum-fence"],
   body: z.strictObject({
-    ttl: jsonDuration.nullable().meta({ description: "Time to live; null removes the expiry." }),
+    ttl: duration.nullable().meta({ description: "Time to live; null removes the expiry." }),
   }),
   answers: answering(
     "Whether anything changed: false if the key does not exist, or had no expiry to remove.",
@@ -203,7 +203,6 @@ const expire = route("POST /keys/{key}/expire", {
 
 export const registerRoutes: readonly DataRoute[] = [get, put, remove, expire];
 
-/** Echoes how a duration was parsed: one without a unit is in milliseconds, which surprises people. */
 const expiresIn = (ttl: number | null | undefined): Readonly<Record<string, string>> =>
   ttl === null || ttl === undefined ? {} : { "kvorum-expires-in": exactDuration(ttl, "m") };
 
@@ -242,15 +241,25 @@ function notMet({ kind }: Precondition): HttpProblem {
  */
 function labelOf(value: Uint8Array, accept: string | undefined): string | null {
   if (!names(accept, JSON_TYPE)) return BYTES;
-  if (isJson(value)) return JSON_TYPE;
+  if (mayParse(value) && isJson(value)) return JSON_TYPE;
   return accepts(accept, BYTES) ? BYTES : null;
 }
 
 /** Values are stored as sent, so a value labelled as JSON must be valid JSON in UTF-8. */
 function refuseOtherThanJson(value: Uint8Array): void {
+  if (!mayParse(value))
+    throw problem(
+      "too-large",
+      "The JSON has too many values for this node to check.",
+      "Send it as application/octet-stream.",
+    );
   if (isJson(value)) return;
   throw malformed("the body", `it is labelled ${JSON_TYPE}, and is not JSON in UTF-8`);
 }
+
+/** It is parsed only to be checked, which takes far less than an argument does. */
+const mayParse = (value: Uint8Array): boolean =>
+  value.length <= 4 * MAX_VALUES || countValues(value) <= 4 * MAX_VALUES;
 
 function isJson(value: Uint8Array): boolean {
   try {

@@ -40,7 +40,7 @@ export function serveData(app: FastifyInstance, node: KvorumNode, authentication
         const limit =
           keyspace === null ? TRANSACTION_LIMIT : takesBytes ? valueLimit(keyspace) : jsonLimit(keyspace);
         const body = await readBody(payload, request.headers, limit);
-        return takesBytes || body instanceof HttpProblem ? body : parseJson(body, request.headers);
+        return takesBytes || body instanceof HttpProblem ? body : parseJson(body, request);
       });
       const endpoint = { node, authentication, polls };
       for (const route of DATA_ROUTES)

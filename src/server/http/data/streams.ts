@@ -13,7 +13,7 @@ import {
   read,
   REMOVED,
 } from "./calls.ts";
-import { bytesOut, cursorOut, jsonDuration, jsonOf, PAGING, READING, wait, WRITING } from "./inputs.ts";
+import { bytesOut, cursorOut, jsonOf, PAGING, READING, span, wait, WRITING } from "./inputs.ts";
 import { bytes } from "../../schemas/fields.ts";
 import { answering, type DataRoute, route } from "./route.ts";
 import * as streamCalls from "../../../api/types/stream/calls.ts";
@@ -95,7 +95,7 @@ const change = operationRoutes(group, "/streams", {
     ...REMOVED,
   }),
   claimEntries: operationKind({
-    takes: { ...MEMBER, idle: z.union([z.literal(0), jsonDuration]), cursor: id.nullish() },
+    takes: { ...MEMBER, idle: span, cursor: id.nullish() },
     call: (given) => streamCalls.claim(given, given.idle, given.cursor, given.limit),
     gives: z.strictObject({ entries, cursor: cursorOut }),
     result: (page) => ({ ...page, entries: entriesOut(page.entries) }),

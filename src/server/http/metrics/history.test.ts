@@ -62,8 +62,8 @@ test.each([
   ["history?range=25h", 400, "24h in steps of 1m"],
   ["history?range=1h&step=1s", 400, "15m in steps of 1s"],
   ["history?step=7s", 400, "steps of 10s"],
-  ["history?until=1800000000", 400, "milliseconds since 1970"],
-  ["history?until=yesterday", 400, "milliseconds since 1970"],
+  ["history?until=1800000000", 400, "(not seconds) since 1970"],
+  ["history?until=yesterday", 400, "(not seconds) since 1970"],
   ["history?node=n9", 404, "no node named"],
   ["live?topics=constructor", 400, "history-1s"],
 ])("%s is refused", async (path, status, words) => {

@@ -1,6 +1,7 @@
 /** The history of metrics: a window of it at `/v1/history`, and its latest steps as live topics. */
 import type { FastifyInstance } from "fastify";
 import { z } from "zod";
+import { isZonedTime } from "../../../core/text/times.ts";
 import type { NodeInfo } from "../../../api/status.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { KvorumNode } from "../../../node/api.ts";
@@ -15,7 +16,8 @@ import {
   resolutionFor,
   RESOLUTIONS,
 } from "../../history/series.ts";
-import { duration } from "../data/inputs.ts";
+import { isInSeconds } from "../../../api/types/queue/limits.ts";
+import { asSentBy14, duration, TIME_EXPECTED } from "../data/inputs.ts";
 import { check, type RouteInfo } from "../data/route.ts";
 import { type Topic, topic } from "../live/hub.ts";
 import { httpProblem, problem } from "../problems.ts";
@@ -23,18 +25,18 @@ import { httpProblem, problem } from "../problems.ts";
 /** Events overlap, so that one corrects what a late node left out of the one before. */
 const LIVE_STEPS = 5;
 const LIVE_EVERY_MS = { "1s": 2000, "10s": 5000, "1m": 10_000 };
-/** Earlier times, before 1973, are seconds by mistake. */
-const EARLIEST = 1e11;
 
 const query = z.strictObject({
-  range: duration.prefault("5m").meta({ description: "How long a time; at most 24h." }),
+  range: z
+    .string()
+    .transform((given) => asSentBy14(given, 5))
+    .pipe(duration)
+    .prefault("5m")
+    .meta({ description: "How long a time; at most 24h." }),
   until: z
     .string()
-    .transform((text) => (/^\d+$/.test(text) ? Number(text) : Date.parse(text)))
-    .refine(
-      (time) => time > EARLIEST,
-      "expected milliseconds since 1970, or a time such as 2026-01-31T12:00Z",
-    )
+    .transform((text) => (isZonedTime(text) ? Date.parse(text) : Number(text)))
+    .refine((time) => Number.isSafeInteger(time) && time > 0 && !isInSeconds(time), TIME_EXPECTED)
     .optional()
     .meta({ description: "Its end, in ISO 8601 or milliseconds since 1970. Default: now." }),
   step: duration

@@ -25,11 +25,18 @@ export const queueMetrics = (registry: Registry) =>
       "oldest_age_seconds",
       "How long the oldest waiting job has been due. Lasting growth: workers are too few or gone.",
     );
+    const activeAge = gauge(
+      "oldest_active_age_seconds",
+      "How long the oldest active job has been running. Lasting growth: its handler hangs.",
+    );
+    const held = gauge("held_groups", "Groups that wait until a dead letter is retried or removed.");
     const paused = gauge("paused", "1 while the queue hands out no jobs; `kvorum queue resume` ends that.");
     const totals = TOTALS.map((total) => counter(`${total}_total`, TOTAL_HELP[total]));
     return (labels, stats) => {
       for (const state of JOB_STATES) jobs.set({ ...labels, state }, stats[state]);
       age.set(labels, stats.oldestAge / 1000);
+      activeAge.set(labels, stats.oldestActiveAge / 1000);
+      held.set(labels, stats.heldGroups);
       paused.set(labels, stats.paused ? 1 : 0);
       TOTALS.forEach((total, i) => totals[i]!.inc(labels, stats.totals[total]));
     };

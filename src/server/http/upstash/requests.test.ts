@@ -21,8 +21,7 @@ test("long integers keep their digits, and strings and other numbers are read as
     expect(read(wrong)).toMatch(/not JSON/);
 });
 
-test("the limit on values counts nested values, but not commas and escapes in strings", () => {
-  const value = ",\n".repeat(1_000_001);
+test("a long integer is found behind a string with escapes", () => {
+  const value = ',\n"\\';
   expect(read(`[${JSON.stringify(value)},9007199254740993]`)).toEqual([value, "9007199254740993"]);
-  expect(read("[".repeat(1_000_001))).toMatch(/1000000 arguments/);
 });

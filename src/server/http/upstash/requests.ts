@@ -7,21 +7,16 @@
  */
 import { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
+import { endOfString, MAX_JSON_VALUES, QUOTE } from "../json.ts";
 
 /** They are all dispatched in one turn. */
 const MAX_COMMANDS = 10_000;
-/** A value of two bytes in the body takes a hundred in memory. */
-const MAX_VALUES = 1_000_000;
 
 const NOT_A_COMMAND = new Failure("ERR a command is an array of strings, numbers and booleans");
 const NOT_A_BATCH = new Failure(`ERR the body must be an array of 1 to ${MAX_COMMANDS} commands`);
-const TOO_MANY_VALUES = new Failure(`ERR a request may have ${MAX_VALUES} arguments: send it in parts`);
-
-const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
-const COMMA = 0x2c;
-const BRACKET = 0x5b;
-const BRACE = 0x7b;
+export const TOO_MANY_VALUES = new Failure(
+  `ERR a request may have ${MAX_JSON_VALUES} arguments: send it in parts`,
+);
 
 /** Digits, signs, the point and the exponent's letter. */
 const inNumber = (byte: number): boolean =>
@@ -31,21 +26,14 @@ const inNumber = (byte: number): boolean =>
 const LONG_INTEGER_DIGITS = 16;
 const INTEGER = /^-?[1-9]\d*$/;
 
-/**
- * The body's text, in which integers that a double could round are strings. Values are counted here, because
- * `JSON.parse` of millions would block the node for seconds.
- */
-function prepare(body: Buffer): string | Failure {
+/** The body's text, in which integers that a double could round are strings. */
+function prepare(body: Buffer): string {
   let text = "";
   let copied = 0;
-  let values = 0;
   for (let at = 0; at < body.length; at++) {
     const byte = body[at]!;
-    if (byte === QUOTE) {
-      for (at++; at < body.length && body[at] !== QUOTE; at++) if (body[at] === BACKSLASH) at++;
-    } else if (byte === COMMA || byte === BRACKET || byte === BRACE) {
-      if (++values > MAX_VALUES) return TOO_MANY_VALUES;
-    } else if (inNumber(byte)) {
+    if (byte === QUOTE) at = endOfString(body, at);
+    else if (inNumber(byte)) {
       const start = at;
       while (at + 1 < body.length && inNumber(body[at + 1]!)) at++;
       if (at + 1 - start < LONG_INTEGER_DIGITS) continue;
@@ -59,10 +47,8 @@ function prepare(body: Buffer): string | Failure {
 }
 
 function parse(body: Buffer): unknown {
-  const text = prepare(body);
-  if (text instanceof Failure) return text;
   try {
-    return JSON.parse(text);
+    return JSON.parse(prepare(body));
   } catch (error) {
     if (error instanceof SyntaxError) return new Failure(`ERR the body is not JSON: ${error.message}`);
     throw error;

@@ -36,8 +36,9 @@ import { entryOf, selectsOtherDatabase } from "../commands/manual.ts";
 import type { CommandOptions } from "../commands/routes.ts";
 import type { ErrorBody } from "../errors.ts";
 import { beginStream, HEARTBEAT_MS } from "../event-stream.ts";
+import { admitsJson } from "../json.ts";
 import { httpProblem, problem } from "../problems.ts";
-import { commandInBody, commandInPath, commandsInBody } from "./requests.ts";
+import { commandInBody, commandInPath, commandsInBody, TOO_MANY_VALUES } from "./requests.ts";
 
 export const UPSTASH_PATH = "/v1/redis";
 
@@ -92,7 +93,10 @@ export function serveUpstash(
     const [, path = "", query = ""] =
       /^(?:\w+:\/\/[^/]*)?\/[^/]*\/[^/?]*\/?([^?#]*)\??([^#]*)/.exec(request.url) ?? [];
     const body = request.body instanceof Buffer ? request.body : NO_BODY;
-    if (/^(pipeline|multi-exec)\/?$/.test(path)) {
+    const isBatch = /^(pipeline|multi-exec)\/?$/.test(path);
+    if ((isBatch || path === "") && !(await admitsJson(body, reply.raw)))
+      return answer(reply, TOO_MANY_VALUES);
+    if (isBatch) {
       const commands = commandsInBody(body);
       if (commands instanceof Failure) return answer(reply, commands);
       const replies = await (path.startsWith("pipeline") ? pipeline : transaction)(commands, run);

@@ -4,7 +4,6 @@ import type { Args } from "../../../data/engine/contract.ts";
 import { wrongArity } from "../../../data/engine/failures.ts";
 import type { ImmediateCommand, Session, SessionCommand } from "../session.ts";
 import { bulk, bulks } from "../values.ts";
-import { chooseConsistency } from "./call-options.ts";
 import { chosenDatabase } from "../databases.ts";
 
 const PONG = new Status("PONG");
@@ -152,7 +151,7 @@ function consistencySwitch(name: "readonly" | "readwrite", summary: string): Imm
     summary,
     multi: "queue",
     run(session) {
-      chooseConsistency(session, name === "readonly" ? "sequential" : "linearizable");
+      session.consistency = name === "readonly" ? "sequential" : "linearizable";
       return OK;
     },
   };

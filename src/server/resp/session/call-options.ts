@@ -1,6 +1,6 @@
 /** Derives the options of calls to the node from a connection's settings. */
 import { databaseAt } from "../../../core/keys/databases.ts";
-import { type Consistency, promisesOf } from "../../../core/replication/replications.ts";
+import { promisesOf } from "../../../core/replication/replications.ts";
 import { type DatabaseCall, databaseOfCall } from "../../../data/engine/database-call.ts";
 import { routingKeyOf } from "../../../data/engine/state/scope.ts";
 import type { CallOptions } from "../../../node/api.ts";
@@ -9,21 +9,19 @@ import { mayPublish, scriptHomeOf } from "../authorise.ts";
 import type { Session } from "../session.ts";
 
 /** Linearizable is only a connection's default: it is not demanded of keyspaces that have no such reads. */
-export const optionsByConsistency = (positions: SeenPositions | undefined): Session["callOptions"] => ({
-  linearizable: { positions },
-  sequential: { positions, consistency: "sequential" },
-  stale: { positions, consistency: "stale" },
-});
+export function optionsByConsistency(positions: SeenPositions | undefined): Session["callOptions"] {
+  const caller = positions === undefined ? { connection: {} } : { positions };
+  return {
+    linearizable: caller,
+    pipelined: { ...caller, keepsOrder: true },
+    sequential: { ...caller, consistency: "sequential" },
+    stale: { ...caller, consistency: "stale" },
+  };
+}
 
 const NOTHING_CHOSEN: CallOptions = {};
 
 type Chooser = Pick<Session, "consistency" | "quorum" | "ack" | "server" | "tracker" | "callOptions">;
-
-export function chooseConsistency(session: Session, consistency: Consistency): void {
-  // A sequential read could overtake in-flight linearizable ones, and return older state after them.
-  if (consistency === "sequential" && session.consistency !== consistency) session.awaitEarlierCommands();
-  session.consistency = consistency;
-}
 
 /** A connection's call options. A stale reply would stay in a client's cache forever. */
 export const callOptionsOf = (

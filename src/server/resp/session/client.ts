@@ -3,8 +3,9 @@ import { Failure, NULL_ARRAY, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import { noCommand } from "../../security/refusals.ts";
+import type { ClientsRequest } from "../all-clients.ts";
 import type { Session } from "../session.ts";
-import { container } from "../subcommands.ts";
+import { container, type Subcommand } from "../subcommands.ts";
 import { redirectOf, TRACKING_SUBCOMMANDS } from "../tracking/commands.ts";
 import { bulk, integer, textOf, unrecognized, word } from "../values.ts";
 
@@ -24,7 +25,40 @@ export const isClientName = (name: Uint8Array): boolean =>
   name.length <= MAX_NAME_BYTES && name.every((byte) => byte > 0x20 && byte < 0x7f);
 
 const NO_SUCH_CLIENT = new Failure("ERR No such client");
+const UNBLOCKED = new Failure("UNBLOCKED client unblocked via CLIENT UNBLOCK");
 const CLIENT_TYPES = new Set(["NORMAL", "MASTER", "REPLICA", "SLAVE", "PUBSUB"]);
+
+const PAUSE_IN_CLUSTER = new Failure(
+  "ERR CLIENT PAUSE needs a cluster of one node, since clients would go on at the others. Stop the clients, or take their roles away.",
+);
+
+/** What a subcommand asks of the clients, and how it makes its reply of those that it has reached. */
+interface Plan extends Omit<ClientsRequest, "caller"> {
+  readonly reply?: (reached: readonly string[]) => Reply;
+}
+
+/** Cluster-aware clients ask each node themselves. */
+const overClients = (
+  arity: number,
+  help: Subcommand["help"],
+  plan: (session: Session, args: Args) => Plan | Failure,
+): Subcommand => ({
+  arity,
+  help,
+  admin: true,
+  afterCommit: true,
+  start(session, args, done) {
+    const planned = plan(session, args);
+    if (planned instanceof Failure) return done(planned);
+    const { reply = ({ length }): Reply => length, ...conditions } = planned;
+    const request = { ...conditions, caller: [session.id, session.peer] } as const;
+    const { allClients } = session.server.shared;
+    if (session.cluster !== null) return done(reply(allClients.here(request)));
+    return allClients.everywhere(request, (reached) =>
+      done(reached instanceof Failure ? reached : reply(reached)),
+    );
+  },
+});
 
 export const CLIENT = container(
   {
@@ -63,21 +97,19 @@ export const CLIENT = container(
       help: ["INFO", "Answers this client's line of CLIENT LIST."],
       run: (session) => bulk(`${describe(session, Date.now())}\n`),
     },
-    list: {
-      arity: -2,
-      admin: true,
-      help: ["LIST [TYPE <type> | ID <id> [<id> ...]]", "Describes each client of this node in one line."],
-      run: list,
-    },
-    kill: {
-      arity: -3,
-      admin: true,
-      help: [
+    list: overClients(
+      -2,
+      ["LIST [TYPE <type> | ID <id> [<id> ...]]", "Describes each client in one line."],
+      list,
+    ),
+    kill: overClients(
+      -3,
+      [
         "KILL <ip:port> | <option> <value> ...",
         "Disconnects clients by ID, ADDR, LADDR, TYPE, USER, MAXAGE or SKIPME.",
       ],
-      run: kill,
-    },
+      kill,
+    ),
     reply: {
       arity: 3,
       help: ["REPLY <ON|OFF|SKIP>", "Turns replies on or off, or drops the next one."],
@@ -90,23 +122,15 @@ export const CLIENT = container(
     },
     "no-touch": {
       arity: 3,
-      help: ["NO-TOUCH <ON|OFF>", "Accepted; reading a key changes nothing."],
+      help: ["NO-TOUCH <ON|OFF>", "Accepted, and ignored."],
       run: (_session, args) => (["ON", "OFF"].includes(word(args[0])) ? OK : SYNTAX_ERROR),
     },
-    unblock: {
-      arity: -3,
-      admin: true,
-      help: ["UNBLOCK <id> [TIMEOUT|ERROR]", "Ends the wait of a blocked client of this node."],
-      run: unblock,
-    },
+    unblock: overClients(-3, ["UNBLOCK <id> [TIMEOUT|ERROR]", "Ends the wait of a blocked client."], unblock),
     ...TRACKING_SUBCOMMANDS,
     pause: {
       arity: -3,
       admin: true,
-      help: [
-        "PAUSE <timeout> [WRITE|ALL]",
-        "Holds back the commands of this node's clients, in milliseconds.",
-      ],
+      help: ["PAUSE <timeout> [WRITE|ALL]", "Holds back the clients of a single node, in milliseconds."],
       run: pause,
     },
     unpause: {
@@ -131,7 +155,7 @@ function setInfo(session: Session, args: Args): Reply {
   return OK;
 }
 
-function unblock(session: Session, args: Args): Reply {
+function unblock(_session: Session, args: Args): Plan | Failure {
   if (args.length > 2)
     return new Failure("ERR unknown subcommand or wrong number of arguments for 'unblock'. Try CLIENT HELP.");
   const reason = args.length === 1 ? "TIMEOUT" : word(args[1]);
@@ -139,9 +163,7 @@ function unblock(session: Session, args: Args): Reply {
     return new Failure("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
   const id = integer(args[0]);
   if (id === undefined) return NOT_AN_INTEGER;
-  const reply =
-    reason === "ERROR" ? new Failure("UNBLOCKED client unblocked via CLIENT UNBLOCK") : NULL_ARRAY;
-  return session.server.clients.get(id)?.blocked.unblock(reply) === true ? 1 : 0;
+  return { action: reason === "ERROR" ? "fail" : "time-out", ids: [id] };
 }
 
 function pause({ server }: Session, args: Args): Reply {
@@ -152,6 +174,7 @@ function pause({ server }: Session, args: Args): Reply {
   const timeout = integer(args[0]);
   if (timeout === undefined) return new Failure("ERR timeout is not an integer or out of range");
   if (timeout < 0) return new Failure("ERR timeout is negative");
+  if (server.node.nodes().length > 1) return PAUSE_IN_CLUSTER;
   server.shared.pause.begin(mode === "ALL" ? "all" : "write", timeout);
   return OK;
 }
@@ -180,23 +203,15 @@ function replyMode(session: Session, args: Args): Reply {
   }
 }
 
-function list(session: Session, args: Args): Reply {
-  let clients: Iterable<Session> = session.server.clients.values();
+function list(_session: Session, args: Args): Plan | Failure {
+  const plan: Plan = { action: "list", reply: (lines) => bulk(lines.join("")) };
   if (args.length === 2 && word(args[0]) === "TYPE") {
     const type = word(args[1]);
-    if (!CLIENT_TYPES.has(type)) return unrecognized("Unknown client type", args[1]!);
-    clients = [...clients].filter((client) => typeOf(client) === type);
-  } else if (args.length >= 2 && word(args[0]) === "ID") {
-    const ids = args.slice(1).map(integer);
-    if (ids.some((id) => id === undefined || id <= 0)) return new Failure("ERR Invalid client ID");
-    clients = ids.flatMap((id) => session.server.clients.get(id!) ?? []);
-  } else if (args.length > 0) {
-    return SYNTAX_ERROR;
+    return CLIENT_TYPES.has(type) ? { ...plan, type } : unrecognized("Unknown client type", args[1]!);
   }
-  const now = Date.now();
-  let text = "";
-  for (const client of clients) text += `${describe(client, now)}\n`;
-  return bulk(text);
+  if (args.length < 2 || word(args[0]) !== "ID") return args.length === 0 ? plan : SYNTAX_ERROR;
+  const ids = args.slice(1).map((arg) => integer(arg) ?? 0);
+  return ids.some((id) => id <= 0) ? new Failure("ERR Invalid client ID") : { ...plan, ids };
 }
 
 const typeOf = ({ subscriber }: Session): string => (subscriber.count > 0 ? "PUBSUB" : "NORMAL");
@@ -240,19 +255,15 @@ function describe(client: Session, now: number): string {
   return fields.map(([name, value]) => `${name}=${value}`).join(" ");
 }
 
-function kill(session: Session, args: Args): Reply {
-  if (args.length === 1) {
-    const address = textOf(args[0]!);
-    for (const client of session.server.clients.values()) {
-      if (client.peer !== address) continue;
-      end(session, client);
-      return OK;
-    }
-    return NO_SUCH_CLIENT;
-  }
+function kill(session: Session, args: Args): Plan | Failure {
+  if (args.length === 1)
+    return {
+      action: "kill",
+      peer: textOf(args[0]!),
+      reply: ({ length }) => (length > 0 ? OK : NO_SUCH_CLIENT),
+    };
   if (args.length % 2 !== 0) return SYNTAX_ERROR;
-  const tests: ((client: Session) => boolean)[] = [];
-  let skipMe = true;
+  const plan: Plan = { action: "kill", skipsCaller: true };
   for (let at = 0; at < args.length; at += 2) {
     const option = word(args[at]);
     const value = args[at + 1]!;
@@ -260,34 +271,49 @@ function kill(session: Session, args: Args): Reply {
     if (option === "ID") {
       const id = integer(value);
       if (id === undefined || id <= 0) return new Failure("ERR client-id should be greater than 0");
-      tests.push((client) => client.id === id);
-    } else if (option === "ADDR") tests.push((client) => client.peer === text);
-    else if (option === "LADDR") tests.push((client) => client.local === text);
+      plan.ids = [id];
+    } else if (option === "ADDR") plan.peer = text;
+    else if (option === "LADDR") plan.local = text;
     else if (option === "USER") {
       const known = session.server.node.users().some(({ name }) => name === text);
       if (text !== DEFAULT_USER && !known) return unrecognized("No such user", value);
-      tests.push((client) => userOf(client) === text);
+      plan.user = text;
     } else if (option === "TYPE") {
       const type = word(value);
       if (!CLIENT_TYPES.has(type)) return unrecognized("Unknown client type", value);
-      tests.push((client) => typeOf(client) === type);
+      plan.type = type;
     } else if (option === "MAXAGE") {
       const seconds = integer(value);
       if (seconds === undefined) return new Failure("ERR maxage is not an integer or out of range");
       if (seconds <= 0) return new Failure("ERR maxage should be greater than 0");
-      tests.push((client) => Date.now() - client.connectedAt >= 1000 * seconds);
-    } else if (option === "SKIPME" && ["YES", "NO"].includes(word(value))) skipMe = word(value) === "YES";
+      plan.minAgeMs = 1000 * seconds;
+    } else if (option === "SKIPME" && ["YES", "NO"].includes(word(value)))
+      plan.skipsCaller = word(value) === "YES";
     else return SYNTAX_ERROR;
   }
-  const found = [...session.server.clients.values()].filter(
-    (client) => !(skipMe && client === session) && tests.every((test) => test(client)),
-  );
-  for (const client of found) end(session, client);
-  return found.length;
+  return plan;
 }
 
-/** A client that kills its own connection still gets the reply. */
-function end(session: Session, client: Session): void {
-  if (client === session) session.closeAfterReply();
-  else client.kill(`CLIENT KILL by ${session.peer}`);
+/** Carries a request out on the clients of one port. */
+export function reachClients(clients: Iterable<Session>, request: ClientsRequest): string[] {
+  const { action, caller, ids, peer, local, user, type, minAgeMs, skipsCaller } = request;
+  const now = Date.now();
+  const named = new Set(ids);
+  const fits = (client: Session): boolean =>
+    (ids === undefined || named.has(client.id)) &&
+    (peer ?? client.peer) === client.peer &&
+    (local ?? client.local) === client.local &&
+    (user === undefined || user === userOf(client)) &&
+    (type === undefined || type === typeOf(client)) &&
+    (minAgeMs === undefined || now - client.connectedAt >= minAgeMs) &&
+    (skipsCaller !== true || client.id !== caller[0]);
+  return [...clients].filter(fits).flatMap((client) => {
+    if (action === "list") return `${describe(client, now)}\n`;
+    if (action !== "kill")
+      return client.blocked.unblock(action === "fail" ? UNBLOCKED : NULL_ARRAY) ? "" : [];
+    // A client that kills its own connection still gets the reply.
+    if (client.id === caller[0]) client.closeAfterReply();
+    else client.kill(`CLIENT KILL by ${caller[1]}`);
+    return "";
+  });
 }

@@ -7,15 +7,7 @@ import { callOptionsOf } from "./call-options.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";
 import { flush } from "./flush.ts";
 import { type Page, readPage } from "./pages.ts";
-import {
-  countKeys,
-  keysIn,
-  ownDatabase,
-  type Portion,
-  portionsOf,
-  randomKeyOf,
-  withoutClosed,
-} from "./portions.ts";
+import { countKeys, keysIn, ownDatabase, type Portion, portionsOf, randomKeyOf } from "./portions.ts";
 import { firstFailure } from "../on-shards.ts";
 
 type Done = (reply: Reply) => void;
@@ -37,10 +29,7 @@ const COMMANDS: readonly OrderedCommand[] = [
     run(session, _args, done, database) {
       const portions = portionsOf(session, [database]);
       if (portions instanceof Failure) done(portions);
-      else
-        count(session, withoutClosed(session, portions, null), (counts) =>
-          done(Array.isArray(counts) ? sum(counts) : counts),
-        );
+      else count(session, portions, (counts) => done(Array.isArray(counts) ? sum(counts) : counts));
     },
   },
   {
@@ -57,7 +46,7 @@ const COMMANDS: readonly OrderedCommand[] = [
     run(session, args, done, database) {
       const portions = portionsOf(session, [database]);
       if (portions instanceof Failure) done(portions);
-      else new Listing(session, withoutClosed(session, portions, args[0]!), args[0]!, done).start();
+      else new Listing(session, portions, args[0]!, done).start();
     },
   },
   {
@@ -95,12 +84,11 @@ function count(
 
 /** Every key is as likely as any other: portions count by how many keys they hold. */
 function randomKey(session: Session, _args: unknown, done: Done, database: number): void {
-  const all = portionsOf(session, [database]);
-  if (all instanceof Failure) {
-    done(all);
+  const portions = portionsOf(session, [database]);
+  if (portions instanceof Failure) {
+    done(portions);
     return;
   }
-  const portions = withoutClosed(session, all, null);
   count(session, portions, (counts) => {
     if (!Array.isArray(counts)) {
       done(counts);

@@ -21,7 +21,6 @@ import type { Session } from "../session.ts";
 import { container } from "../subcommands.ts";
 import { Unconfirmed } from "../../security/unconfirmed.ts";
 import { bulk, integer, mapReply, textOf, word } from "../values.ts";
-import { chooseConsistency } from "./call-options.ts";
 import { askUsedBytes } from "./size-limit.ts";
 
 export const KVORUM = container(
@@ -45,7 +44,7 @@ export const KVORUM = container(
         if (wanted !== "linearizable" && wanted !== "sequential" && wanted !== "stale") {
           return new Failure("ERR consistency is one of: linearizable, sequential, stale");
         }
-        chooseConsistency(session, wanted);
+        session.consistency = wanted;
         return OK;
       },
     },

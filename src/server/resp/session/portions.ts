@@ -4,11 +4,10 @@
  * its slot.
  */
 import type { ShardInfo } from "../../../api/keyspaces.ts";
-import { databaseOfKeyspace, isDatabase } from "../../../core/keys/databases.ts";
+import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
 import { SLOTS, slotsOfShard } from "../../../core/placement/hash-slot.ts";
 import { listingShards } from "../../../core/placement/layout.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { onEach } from "../../../node/calls/on-each.ts";
 import type { SlotSet } from "../cluster/slot-set.ts";
@@ -52,23 +51,6 @@ export function portionsWithin(
       return share === 0 ? [] : [{ ...shard, slots: share === 1 && !isWalked ? null : wanted, share }];
     });
   });
-}
-
-/**
- * A keyspace that a restore has closed has no keys for listings until it is whole. It
- * refuses only those that ask for it: by their pattern, or as the keyspace of their database.
- */
-export function withoutClosed(
-  { server: { node } }: Session,
-  portions: readonly Portion[],
-  pattern: Uint8Array | null,
-): readonly Portion[] {
-  return portions.filter(
-    ({ group, keyspace }) =>
-      !node.catalog.isClosed(group) ||
-      isDatabase(keyspace) ||
-      node.keyspaceOfKey(pattern ?? EMPTY, 0) === keyspace,
-  );
 }
 
 /** None only where there is nothing for this client at this node. */

@@ -16,7 +16,7 @@ import { bulk } from "../values.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";
 import { onlyMatching, pageOf, patternOf, readPage, type Page } from "./pages.ts";
-import { keysIn, ownDatabase, portionsWithin, withoutClosed } from "./portions.ts";
+import { keysIn, ownDatabase, portionsWithin } from "./portions.ts";
 import { firstFailure } from "../on-shards.ts";
 
 type Done = (reply: Reply) => void;
@@ -73,7 +73,7 @@ function scan(session: Session, args: Args, done: Done, database: number): void 
   }
   const all = portionsWithin(session, [database], position.slots?.walked ?? null);
   // By the numbers of their groups, which are never reused: keyspaces may come and go while a scan goes on.
-  const portions = withoutClosed(session, all, options.match).toSorted((a, b) => a.group - b.group);
+  const portions = all.toSorted((a, b) => a.group - b.group);
   const portion = portions.find(({ group }) => group >= position.group);
   if (portion === undefined) {
     done([bulk("0"), []]);

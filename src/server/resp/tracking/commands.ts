@@ -31,7 +31,13 @@ function parseSettings(session: Session, args: Args): TrackingSettings | Failure
       const id = offsetArg(args[at]!);
       if (id instanceof Failure) return id;
       const target = session.server.clients.get(id);
-      if (target === undefined) return new Failure("ERR The client ID you want redirect to does not exist");
+      if (target === undefined) {
+        const where =
+          session.server.node.nodes().length > 1
+            ? " at this node. Connect both to one node, or use RESP3"
+            : "";
+        return new Failure(`ERR The client ID you want redirect to does not exist${where}`);
+      }
       if (!isSameUser(session, target))
         return new Failure("NOPERM Invalidations can only be redirected to a client of the same user");
       settings.redirect = id;

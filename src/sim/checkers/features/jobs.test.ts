@@ -57,6 +57,7 @@ test.each<[string, ...Step[]]>([
     UNTOUCHED,
     FIRST_DONE,
   ],
+  ["a held group", audit(BOTH, "", open("a.1", "dead"), open("a.2", "blocked"))],
   ["a lease that runs", audit(BOTH, "", open("a.1", "active", 101), open("a.2", "blocked"))],
   [
     "any order without a group",
@@ -80,6 +81,7 @@ test.each<[string, ...Step[]]>([
   ["never written", FIRST_DONE, commit("a.1/5/1")],
   ["done before a.1", commit("a.2/5/1"), audit(BOTH, "a.2/5/1", open("a.1"))],
   ["waiting while a.1", audit(BOTH, "", open("a.1"), open("a.2"))],
+  ["waiting while a.1", audit(BOTH, "", open("a.1", "dead"), open("a.2"))],
   ["nothing is ahead", audit(BOTH, "", open("a.1", "blocked"), open("a.2", "blocked"))],
   ["still active", audit(BOTH, "", open("a.1", "active", 100), open("a.2", "blocked"))],
   ["leased twice", take("a.1", 5), take("a.1", 5), UNTOUCHED],

@@ -118,7 +118,7 @@ function misreported(
 
 /**
  * Checks that a group's effects are a prefix of its orders, and that all remaining jobs but the first are
- * blocked.
+ * blocked, also if that one is dead.
  */
 function outOfOrder([orders, effects, open]: Audit): Fault | null {
   // Each list is reversed: its first job is last.

@@ -10,7 +10,7 @@ export const dirtyRead: Lesson = {
     "A new value is halfway down a chain of replicas. You read from the head, which has it already. What do you get?",
   choices: ["The new value", "The old value", "No answer until the write has finished"],
   steps: 6,
-  setup: { protocol: "chain", nodes: 3, seed: 1 },
+  setup: { protocol: "chain", nodes: 3, seed: 1, leases: true },
   script,
 };
 
@@ -79,7 +79,7 @@ function* script(scene: Scene): Script {
     answer: 1,
     explanation: `Had the head answered green, Bob could have asked the tail next and got red, as if time ran backwards. Simply answering red would be no safer: for all the head knew, the tail was already showing green. Only the tail knows, so a dirty read costs a round trip to it: ${dirtyTook} ms here, against ${cleanTook} ms for a clean one.`,
     inPractice:
-      "In a `chain` keyspace every replica serves reads that are never stale, so it suits data that is read far more often than written. Writes pay for that: each visits every replica, and one slow link delays them all.",
+      "In a `chain` keyspace every replica serves reads that are never stale, so it suits data that is read far more often than written. Writes pay for that: each visits every replica, and one slow link delays them all. This cluster trusts its clocks (`raft.lease`). By default, a read also checks with the system group that the chain has not changed.",
     tryNext: `Go back to step 5 and crash ${tail} instead. Which node becomes the tail, and what happens to green?`,
   };
 }

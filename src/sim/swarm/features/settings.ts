@@ -12,10 +12,7 @@ import { administer, currentNode } from "../raw-client.ts";
 import { everywhere, until } from "../scene.ts";
 import type { Feature } from "../team.ts";
 
-/** The workloads have no worker of a Redis queue. */
-type Changed = Exclude<SettingName, "storage.drainWhenFull">;
-
-const VALUES: { readonly [Name in Changed]: readonly SettingValue[] } = {
+const VALUES: { readonly [Name in SettingName]: readonly SettingValue[] } = {
   notifyKeyspaceEvents: ["KEA", ""],
   "limits.maxShards": [200, 300],
   "placement.leadersFollowWrites": [true, false],
@@ -25,7 +22,7 @@ const VALUES: { readonly [Name in Changed]: readonly SettingValue[] } = {
   "integrity.compareEvery": [0, 500, 1000],
   "integrity.compareLoad": [1, 100],
 };
-const NAMES = Object.keys(VALUES) as readonly Changed[];
+const NAMES = Object.keys(VALUES) as readonly SettingName[];
 const HAND_OVER_MS = 15_000;
 
 export const settings: Feature = (team, scene) => {
@@ -34,7 +31,7 @@ export const settings: Feature = (team, scene) => {
   const values = new Map<number | null, HistoryValue>([[null, null]]);
   const refusals: Verdict[] = [];
 
-  async function change(name: Changed): Promise<void> {
+  async function change(name: SettingName): Promise<void> {
     const value = random.pick([...VALUES[name], null]);
     await team.call("configure", everywhere(name), async (id) => {
       values.set(id, value);

@@ -52,7 +52,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
     name: "transaction-in-pieces",
     breaks: "The commands of a transaction are ordered one by one: others come between them.",
     file: "requests.ts",
-    find: `if (groups.length === 1 && !calls.some((call) => runsApart(table, call)))
+    find: `if (groups.length === 1 && !calls.some(isPrepared))
       this.submit(groups[0]!, transaction, true, options, answered);`,
     replace: `const replies = [];
     const next = () => {
@@ -63,7 +63,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
         next();
       });
     };
-    if (groups.length === 1 && !calls.some((call) => runsApart(table, call))) next();`,
+    if (groups.length === 1 && !calls.some(isPrepared)) next();`,
     scenarios: ["transactions"],
   },
   {

@@ -86,8 +86,8 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     name: "served-key-is-not-stored",
     breaks: "Only the open calls of an object know an idempotency key.",
     file: "owner/commit-queue.ts",
-    find: `{ writes, kept, traceparent, drops }`,
-    replace: `{ writes, kept: kept.slice(0, 0), traceparent, drops }`,
+    find: `{ writes, kept, traceparent, drops, waits: (now) => this.#onFull(now) }`,
+    replace: `{ writes, kept: kept.slice(0, 0), traceparent, drops, waits: (now) => this.#onFull(now) }`,
     scenarios: ["served-objects"],
   },
   {

@@ -52,11 +52,19 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     scenarios: ["queues"],
   },
   {
+    name: "group-passes-dead-job",
+    breaks: "A group goes on without a job that has used up its attempts.",
+    file: "lifecycle.ts",
+    find: 'job.schedule !== "" || !queue.holdsGroups',
+    replace: "true",
+    scenarios: ["queues"],
+  },
+  {
     name: "group-never-moves-up",
     breaks: "The next job of a group stays blocked when the first is done.",
     file: "lifecycle.ts",
-    find: "if (previous === 0) reconsider(queue, follower);",
-    replace: "if (previous < 0) reconsider(queue, follower);",
+    find: "if (previous === 0) place(queue, follower);",
+    replace: 'if (previous === 0) enter(queue, follower, "blocked");',
     scenarios: ["queues"],
   },
   {

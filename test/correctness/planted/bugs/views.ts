@@ -11,6 +11,14 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     scenarios: ["cut-off-primary", "primaries", "primaries-far-away"],
   },
   {
+    name: "view-not-confirmed",
+    breaks: "A member serves reads by its lease alone, though the clocks are not trusted.",
+    file: "log/reads.ts",
+    find: `if (!hasViews || host.timings.lease) return`,
+    replace: `if (asked >= 0) return`,
+    scenarios: ["frozen-primary"],
+  },
+  {
     name: "nodes-lease-from-the-answer",
     breaks: "A node counts its lease from when the answer came, not from when it asked.",
     file: "leases.ts",

@@ -23,8 +23,7 @@ export const uses = {
     assert.equal(await job.waitUntilFinished(events), "ČAJ");
     await until(() => progress.includes(50));
     assert.deepEqual(await queue.getJobLogs(job.id), { logs: ["halfway"], count: 1 });
-    const besideWorker = queueAt(b, "results");
-    await until(async () => (await besideWorker.getWorkers()).length === 1);
+    await until(async () => (await queue.getWorkers()).length === 1);
   },
   async "priorities and deduplication"([a, b]) {
     const queue = queueAt(a, "priorities");

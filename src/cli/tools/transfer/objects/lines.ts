@@ -4,7 +4,8 @@ import { isOutcome } from "../../../../api/objects/effects.ts";
 import { roundedNumberIn } from "../../../../client/schema/exact-json.ts";
 import { CodecError } from "../../../../core/bytes.ts";
 import type { Outcome } from "../../../../objects/replicated/errors.ts";
-import { isObject, isZonedTime } from "../json-values.ts";
+import { isZonedTime } from "../../../../core/text/times.ts";
+import { isObject } from "../json-values.ts";
 
 const count = z.int().nonnegative();
 const version = z.int().positive();

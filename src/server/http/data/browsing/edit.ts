@@ -18,7 +18,7 @@ import { isMerging } from "../../../../core/replication/replications.ts";
 import type { Reply } from "../../../../core/reply.ts";
 import { HttpProblem, httpProblem, problem } from "../../problems.ts";
 import { commandOf, noSuchKey, transact, write, type WriteRequest } from "../calls.ts";
-import { bounded, integer, jsonDuration, WRITING } from "../inputs.ts";
+import { bounded, duration, integer, WRITING } from "../inputs.ts";
 import { bytes } from "../../../schemas/fields.ts";
 import { type DataRoute, route } from "../route.ts";
 import { scoreText } from "./elements.ts";
@@ -53,14 +53,14 @@ const change = z.discriminatedUnion("op", [
   }),
   op("removeEntry", { id: z.string() }),
   op("resolve", { token: bytes, value: bytes, field: bytes.optional() }),
-  op("expire", { ttl: jsonDuration.nullable() }),
+  op("expire", { ttl: duration.nullable() }),
   op("rename", { to: bytes }),
 ]);
 
 const body = z.strictObject({
   change,
   create: z
-    .strictObject({ ttl: jsonDuration.optional() })
+    .strictObject({ ttl: duration.optional() })
     .optional()
     .meta({ description: "The key must not exist yet. Without this, it must." }),
 });

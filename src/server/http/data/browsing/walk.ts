@@ -8,6 +8,7 @@ import { pageOf } from "../../../../api/types/key/calls.ts";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import type { GroupId } from "../../../../core/ids.ts";
+import { beginningOf } from "../../../../data/engine/arguments/glob.ts";
 import { readShard } from "../calls.ts";
 import { PAGING, READING } from "../inputs.ts";
 import { cursorOf, fromCursor } from "../pages.ts";
@@ -41,8 +42,7 @@ export const patternOf = (query: Pick<Search, "match" | "keyEncoding">): Uint8Ar
   query.match === "" ? binaryBytes("*") : decodeName(query.match, "match", query.keyEncoding);
 
 /** What every match of a pattern begins with. */
-export const literalPrefix = (pattern: Uint8Array): string =>
-  /^(?:\\.|[^*?[\\])*/s.exec(binaryString(pattern))![0].replace(/\\(.)/gs, "$1");
+export const literalPrefix = (pattern: Uint8Array): string => beginningOf(binaryString(pattern)).literal;
 
 interface Lane {
   readonly group: GroupId;

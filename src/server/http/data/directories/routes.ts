@@ -3,7 +3,7 @@ import { z } from "zod";
 import * as directoryCalls from "../../../../api/types/directory/calls.ts";
 import { BATCH } from "../../../../api/types/directory/limits.ts";
 import { ask, block, read } from "../calls.ts";
-import { bounded, bytesOut, cursorOut, jsonDuration, PAGING, READING, text } from "../inputs.ts";
+import { bounded, bytesOut, cursorOut, duration, PAGING, READING, span, text } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
 import { answering, route } from "../route.ts";
 import { optionalBody } from "../actions.ts";
@@ -154,9 +154,7 @@ export const directoryRoutes = [
   action("configure", {
     id: "configureDirectory",
     summary: "Change how a directory rebalances and weighs reports",
-    body: settings
-      .extend({ rebalanceEvery: z.union([z.literal(0), jsonDuration]), shunFor: jsonDuration })
-      .partial(),
+    body: settings.extend({ rebalanceEvery: span, shunFor: duration }).partial(),
     call: directoryCalls.configure,
     answer: ["All settings.", settings],
   }),

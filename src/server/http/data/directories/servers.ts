@@ -3,7 +3,7 @@ import { z } from "zod";
 import * as directoryCalls from "../../../../api/types/directory/calls.ts";
 import { BATCH, MAX_BACKLOG, MAX_HOT_KEYS } from "../../../../api/types/directory/limits.ts";
 import { ask, block } from "../calls.ts";
-import { bounded, bytesOut, jsonDuration, jsonOf, text } from "../inputs.ts";
+import { bounded, bytesOut, duration, jsonOf, text } from "../inputs.ts";
 import { bytes } from "../../../schemas/fields.ts";
 import { answering, type DataRoute, route } from "../route.ts";
 import { action, FOLLOWING, group, serialInQuery } from "./define.ts";
@@ -62,8 +62,8 @@ export const directoryServerRoutes: readonly DataRoute[] = [
       zone: text.optional(),
       weight: z.number().optional().describe("Default 1."),
       load,
-      ttl: jsonDuration.optional().describe("Of its lease. Default 5s."),
-      handover: jsonDuration.optional().describe("The time that it has to release a key. Default 5s."),
+      ttl: duration.optional().describe("Of its lease. Default 5s."),
+      handover: duration.optional().describe("The time that it has to release a key. Default 5s."),
       shares: z.boolean().optional().describe("It allows keys with several owners."),
       instance: text.optional().describe("Unique to the process: a repeated request answers the same lease."),
       lost: serial.optional().describe("The lease that this instance has given up on."),

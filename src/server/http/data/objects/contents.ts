@@ -23,6 +23,7 @@ import { call } from "../../../../api/types/call.ts";
 import * as hashCalls from "../../../../api/types/hash/calls.ts";
 import { linkedEntriesOf, precedes, timeOf } from "../../../../api/types/stream/linked.ts";
 import { binaryString } from "../../../../core/bytes.ts";
+import { countValues, MAX_JSON_VALUES } from "../../json.ts";
 import { type Keys, problemOf, type Summary } from "./summaries.ts";
 
 /** A node decodes the state between other requests, so it leaves larger ones alone. */
@@ -161,7 +162,10 @@ async function recentCalls(keys: Keys, name: string, lastInState: string | null)
         time: timeOf(id),
         inState: lastInState !== null && !precedes(lastInState, id),
       };
-      const calls = value && (decodeEntry(value)?.calls ?? (decodeEffectsEntry(value) && []));
+      const isLarge = value !== null && countValues(value) > MAX_JSON_VALUES;
+      const calls = isLarge
+        ? ["…", "[]"]
+        : value && (decodeEntry(value)?.calls ?? (decodeEffectsEntry(value) && []));
       if (!calls) log.push({ ...place, call: null });
       else
         for (let at = calls.length - 2; at >= 0 && log.length < MAX_CALLS; at -= 2)

@@ -4,7 +4,7 @@ import type { Call } from "../../../../api/types/call.ts";
 import * as queueCalls from "../../../../api/types/queue/calls.ts";
 import { MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
 import { ask, read } from "../calls.ts";
-import { bounded, bytesOut, cursorOut, READING, text } from "../inputs.ts";
+import { bounded, bytesOut, cursorOut, duration, READING, text } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
 import { answering, route } from "../route.ts";
 import { optionalBody } from "../actions.ts";
@@ -84,7 +84,7 @@ export const queueRoutes = [
     summary: "Limit concurrency and rate",
     description: "Null lifts a limit; one that is left out stays.",
     body: z
-      .strictObject(LIMITS)
+      .strictObject({ ...LIMITS, rate: z.strictObject({ max: z.int().min(1), per: duration }).nullable() })
       .partial()
       .refine((limits) => Object.keys(limits).length > 0, "expected concurrency or rate"),
     call: (limits) => queueCalls.limit(limits),

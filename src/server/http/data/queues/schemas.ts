@@ -1,16 +1,15 @@
 /** Jobs and queues in JSON. The commands check the bounds that are not stated here. */
 import { z } from "zod";
-import { JOB_STATES, MAX_ADDED_JOBS, TOP_PRIORITY, TOTALS } from "../../../../api/types/queue/limits.ts";
+import {
+  isInSeconds,
+  JOB_STATES,
+  MAX_ADDED_JOBS,
+  TOP_PRIORITY,
+  TOTALS,
+} from "../../../../api/types/queue/limits.ts";
 import type { JobInfo } from "../../../../api/types/queue/replies.ts";
-import { parseSimpleDuration } from "../../../../core/text/quantities.ts";
-import { bounded, bytesOut, counts, type JsonBytes, jsonOf, text } from "../inputs.ts";
+import { bounded, bytesOut, counts, type JsonBytes, jsonOf, span, text, TIME_EXPECTED } from "../inputs.ts";
 import { bytes } from "../../../schemas/fields.ts";
-
-/** A duration that may be 0. */
-export const span = z.union(
-  [z.int().min(0), z.string().transform(parseSimpleDuration).pipe(z.int())],
-  "expected milliseconds, or a duration such as 30s, 5m, 2h or 7d",
-);
 
 const time = z.int().describe("Milliseconds since 1970.");
 export const state = z.enum(JOB_STATES);
@@ -20,10 +19,8 @@ const JOB = {
   id: text.optional().describe("While the queue knows this id, another job with it is a duplicate."),
   delay: span.optional(),
   at: z
-    .union(
-      [time, z.iso.datetime({ offset: true }).transform((given) => Date.parse(given))],
-      "expected milliseconds since 1970, or a time with its zone, such as 2030-01-31T08:00:00Z",
-    )
+    .union([time, z.iso.datetime({ offset: true }).transform((given) => Date.parse(given))], TIME_EXPECTED)
+    .refine((at) => at >= 0 && !isInSeconds(at), TIME_EXPECTED)
     .optional()
     .describe("The earliest start."),
   priority: z
@@ -32,7 +29,9 @@ const JOB = {
     .max(TOP_PRIORITY)
     .optional()
     .describe("Higher starts first. Default 0."),
-  group: text.optional().describe("The jobs of a group run one at a time, in order."),
+  group: text
+    .optional()
+    .describe("The jobs of a group run one at a time, in order. A dead letter holds up the rest."),
   attempts: z.int().min(1).optional().describe("Default 10."),
   backoff: span.optional().describe("After the first failure; doubled for each further one. Default 1s."),
   maxBackoff: span.optional().describe("Default 1h."),
@@ -67,10 +66,14 @@ export const jobOut = z.strictObject({
   error: z.string().nullable().describe("Of the last attempt that failed."),
   progress: bytesOut.nullable(),
   priority: z.int(),
+  holdsGroup: z
+    .boolean()
+    .describe("It is dead, and its group waits until it is retried, replaced or removed."),
   parent: z.string().nullable(),
   children: z.int(),
   pendingChildren: z.int(),
   dueAt: time,
+  startedAt: time.nullable(),
   leaseEndsAt: time.nullable(),
   finishedAt: time.nullable(),
 });
@@ -97,6 +100,9 @@ export const LIMITS = {
 export const STATS = {
   ...counts(JOB_STATES),
   oldestAge: z.int().describe("Milliseconds for which the oldest waiting job has been due."),
+  oldestActiveId: z.string().nullable().describe("The job whose attempt has run longest."),
+  oldestActiveAge: z.int().describe("Milliseconds for which that attempt has run."),
+  heldGroups: z.int().describe("Groups that wait behind a dead letter."),
   paused: z.boolean(),
   ...LIMITS,
   schedules: z.int(),

@@ -2,23 +2,20 @@
 import { z } from "zod";
 import { DEFAULT_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
 import { ask, block, operationKind } from "../calls.ts";
-import { bounded, bytesOut, COMMON, jsonDuration, jsonOf, wait, text } from "../inputs.ts";
+import { bounded, bytesOut, COMMON, duration, jsonOf, span, text, wait } from "../inputs.ts";
 import { bytes } from "../../../schemas/fields.ts";
 import { answering, type DataRoute, route } from "../route.ts";
 import { optionalBody } from "../actions.ts";
 import { action, group } from "./define.ts";
-import { JOB_OUT, span, state } from "./schemas.ts";
+import { JOB_OUT, state } from "./schemas.ts";
 import * as queueCalls from "../../../../api/types/queue/calls.ts";
 
 const FENCED = "Fails with 409 `fenced` once the lease has ended.";
 
 const receipt = text.describe("Stands for the lease.");
 
-const lease = jsonDuration
-  .refine(
-    (milliseconds) => milliseconds >= 100,
-    'expected at least 100ms: a number means milliseconds, "30s" seconds',
-  )
+const lease = duration
+  .refine((milliseconds) => milliseconds >= 100, "expected at least 100ms")
   .default(DEFAULT_LEASE_MS)
   .describe("From 100ms to 1d. Default 30s.");
 
