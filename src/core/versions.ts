@@ -188,4 +188,6 @@ export const SINCE = {
   heldMemory: 13,
   /** In merging shards an increment records the lifetime that it saw, and expires with it. */
   counterLifetimes: 13,
+  /** One node orders the messages of all channels, and a shard's replicas pass on what its log publishes. */
+  sequencedChannels: 13,
 } as const;

@@ -28,6 +28,7 @@ import { type ChannelCommand, type ChannelMembership, NO_CHANNEL_MEMBERS } from 
 import { encodeChannelFrame } from "../peers/frames.ts";
 import { Census } from "./census.ts";
 import type { ChannelsContext, ChannelsProcess } from "./context.ts";
+import { FanOut } from "./fan-out.ts";
 import { ChannelGroup } from "./group.ts";
 import {
   ALL_GUARANTEES,
@@ -62,6 +63,7 @@ const DISMISS_AFTER_SWEEPS = 6;
 export class Channels implements ChannelsApi {
   readonly #context: ChannelsContext;
   readonly #subscriptions = new Subscriptions();
+  readonly #fanOut: FanOut;
   readonly #census: Census;
   readonly #groups = new Map<Guarantee, ChannelGroup>();
   readonly #joining = new Set<Joining>();
@@ -80,6 +82,7 @@ export class Channels implements ChannelsApi {
 
   constructor(context: ChannelsContext) {
     this.#context = context;
+    this.#fanOut = new FanOut(context.clock, this.#subscriptions);
     this.#census = new Census({
       clock: context.clock,
       subscriptions: this.#subscriptions,
@@ -242,11 +245,13 @@ export class Channels implements ChannelsApi {
   }
 
   tellHere(channel: Uint8Array, message: Uint8Array): void {
-    this.#subscriptions.deliver(channel, message);
+    this.#fanOut.add(channel, message);
   }
 
   interruptHere(prefix: string, kind: string): void {
-    for (const listener of this.#subscriptions.listenersUnder(prefix)) listener.onInterrupted(kind);
+    this.#fanOut.after(() => {
+      for (const listener of this.#subscriptions.listenersUnder(prefix)) listener.onInterrupted(kind);
+    });
   }
 
   listeners(done: (listeners: readonly NodeListeners[]) => void): void {
@@ -409,7 +414,7 @@ export class Channels implements ChannelsApi {
     const reader = new ByteReader(payload);
     const channel = reader.bytes();
     this.#counters.delivered++;
-    this.#subscriptions.deliver(channel, reader.raw(reader.remaining), position);
+    this.#fanOut.add(channel, reader.raw(reader.remaining), position);
   }
 
   #interrupted(guarantee: Guarantee): void {
