@@ -1,6 +1,7 @@
 /** Runs a simulation in which an application with promises works beside the workload. */
 import { inspect } from "node:util";
 import type { Keyspaces } from "../client/connect.ts";
+import { invariant } from "../core/assert.ts";
 import { FAULT_KINDS } from "./application/fault-kinds.ts";
 import { withVirtualGlobals } from "./application/globals.ts";
 import { checkObjects } from "./checkers/features/objects.ts";
@@ -8,6 +9,7 @@ import { ACCEPTED, formatVerdict, worst } from "./checkers/verdict.ts";
 import { pairOperations } from "./history/pair.ts";
 import {
   type Companion,
+  isCalm,
   phasesOf,
   resultOfException,
   type SimulationOptions,
@@ -27,30 +29,40 @@ import { servedDeploys } from "./workloads/objects/served-deploys.ts";
 import { objectTables } from "./workloads/objects/tables.ts";
 import { namedViews } from "./workloads/objects/views.ts";
 import { visitors } from "./workloads/objects/visitors.ts";
+import type { EndpointsOf } from "./workloads/subscribers/endpoints.ts";
+import { subscribers, withLowLimit } from "./workloads/subscribers/subscribers.ts";
 
-/** Like `trySimulation`, for options with or without an application. */
-export async function trySimulationWithApplication(options: SimulationOptions): Promise<SimulationResult> {
+/** Like `trySimulation`, for options with or without an application. Only `subscribers` needs endpoints. */
+export async function trySimulationWithApplication(
+  options: SimulationOptions,
+  endpointsOf?: EndpointsOf,
+): Promise<SimulationResult> {
   const { application } = options;
   if (application === undefined) return trySimulation(options);
   try {
-    return await withVirtualGlobals(() => RUNNERS[application](options));
+    return await withVirtualGlobals(() => RUNNERS[application](options, endpointsOf));
   } catch (error) {
     return resultOfException(options, error);
   }
 }
 
-const RUNNERS: Readonly<Record<ApplicationName, (options: SimulationOptions) => Promise<SimulationResult>>> =
-  {
-    "replicated-objects": (options) => simulateWith(replicatedObjects(options), options),
-    "replicated-deploys": (options) => simulateWith(replicatedDeploys(options), options),
-    "served-deploys": (options) => simulateWith(servedDeploys(options), options),
-    "object-tables": (options) => simulateWith(objectTables(options), options),
-    "object-messages": (options) => simulateWith(objectMessages(options), options),
-    "served-objects": (options) => simulateWith(servedObjects(options), options),
-    "background-work": (options) => simulateWith(backgroundWork(options), options),
-    "named-views": (options) => simulateWith(namedViews(options), options),
-    visitors: (options) => simulateWith(visitors(options), options),
-  };
+type Runner = (options: SimulationOptions, endpointsOf?: EndpointsOf) => Promise<SimulationResult>;
+
+const RUNNERS: Readonly<Record<ApplicationName, Runner>> = {
+  "replicated-objects": (options) => simulateWith(replicatedObjects(options), options),
+  "replicated-deploys": (options) => simulateWith(replicatedDeploys(options), options),
+  "served-deploys": (options) => simulateWith(servedDeploys(options), options),
+  "object-tables": (options) => simulateWith(objectTables(options), options),
+  "object-messages": (options) => simulateWith(objectMessages(options), options),
+  "served-objects": (options) => simulateWith(servedObjects(options), options),
+  "background-work": (options) => simulateWith(backgroundWork(options), options),
+  "named-views": (options) => simulateWith(namedViews(options), options),
+  visitors: (options) => simulateWith(visitors(options), options),
+  subscribers: (options, endpointsOf) => {
+    invariant(endpointsOf !== undefined, "subscribers have endpoints");
+    return simulateWith(subscribers(options, endpointsOf), withLowLimit(options));
+  },
+};
 
 export async function simulateWith<K extends Keyspaces>(
   workload: ObjectWorkload<K>,
@@ -81,11 +93,15 @@ class ObjectCompanion<K extends Keyspaces> implements Companion {
   readonly #workload: ObjectWorkload<K>;
 
   constructor(cluster: SimulatedCluster, workload: ObjectWorkload<K>, options: SimulationOptions) {
-    const { seed, mix, schedule, faults } = options;
-    const isCalm = mix === "calm" && (schedule ?? faults) === undefined;
+    const { seed } = options;
     // The cluster's faults last longer here than in a program's tests, and a workload takes a failed call for a stuck one.
     const client = { timeout: 60_000, ...workload.client };
-    this.stage = new Stage(cluster, { seed, client, faults: isCalm ? [] : FAULT_KINDS, nemesis: null });
+    this.stage = new Stage(cluster, {
+      seed,
+      client,
+      faults: isCalm(options) ? [] : FAULT_KINDS,
+      nemesis: null,
+    });
     this.recorder = new Recorder(cluster.scheduler);
     this.#workload = workload;
   }
@@ -100,7 +116,9 @@ class ObjectCompanion<K extends Keyspaces> implements Companion {
 
   start(): void {
     const { stage, recorder } = this;
-    stage.begin((simulation) => this.#workload.test(simulation, recorder, () => stage.faults.isHealed));
+    stage.begin((simulation) =>
+      this.#workload.test(simulation, recorder, () => stage.faults.isHealed, stage.application),
+    );
   }
 
   heal(): void {

@@ -145,8 +145,11 @@ export interface SimulationResult {
 /** The keyspace that clients use; `default` exists beside it. */
 export const KEYSPACE = "sim";
 const SMALL_VALUE_BYTES = 1000;
-/** A commit that fills or indexes a table. */
-const ROWS_COMMIT_BYTES = 64 * 1024;
+/** The largest commits of applications: one that fills or indexes a table, and a script with a large message. */
+const COMMIT_BYTES: Partial<Record<ApplicationName, number>> = {
+  "object-tables": 64 * 1024,
+  subscribers: 1_300_000,
+};
 const CREATE_LIMIT_MS = 20_000;
 const START_LIMIT_MS = 30_000;
 /** The cluster must recover within this time after all faults have ended. */
@@ -179,6 +182,9 @@ export interface Wait {
   readonly until: () => boolean;
   readonly limit: number;
 }
+
+export const isCalm = ({ mix, schedule, faults }: SimulationOptions): boolean =>
+  mix === "calm" && (schedule ?? faults) === undefined;
 
 /** Like `simulate`, but reports an exception, such as a broken invariant, as a problem. */
 export function trySimulation(options: SimulationOptions): SimulationResult {
@@ -277,7 +283,7 @@ export function* phasesOf(
     onBegin: (operation) => oracle?.begin(operation),
   });
   const nemesis = new Nemesis(cluster, schedule, KEYSPACE, options.keep);
-  const valueBytes = options.application === "object-tables" ? ROWS_COMMIT_BYTES : workload.valueBytes;
+  const valueBytes = (options.application && COMMIT_BYTES[options.application]) ?? workload.valueBytes;
   const memory = new BoundedChecker(memoryLimits(clusterOptions, valueBytes ?? SMALL_VALUE_BYTES));
   const problems: string[] = [];
   const sample = (): void => {

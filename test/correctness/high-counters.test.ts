@@ -14,7 +14,7 @@ import type { Disaster } from "../../src/node/lifecycle/recovery/recovery.testki
 import { raftOptions } from "../../src/sim/seeded/seeded.testkit.ts";
 import type { trySimulationWithApplication } from "../../src/sim/simulate-application.ts";
 import type { SimulationOptions, trySimulation } from "../../src/sim/simulate.ts";
-import { APPLICATION_NAMES } from "../../src/sim/workloads/objects/names.ts";
+import { OBJECT_APPLICATION_NAMES } from "../../src/sim/workloads/objects/names.ts";
 import { workloadsFor } from "../../src/sim/workloads/workloads.ts";
 import { extent } from "../extent.ts";
 
@@ -99,7 +99,7 @@ const HISTORIES: Partial<SimulationOptions>[] = [
     gate: ["directory" as const],
     soak: workloadsFor("raft").filter((name) => name !== "idle"),
   }).map((workload) => ({ workload })),
-  ...extent({ gate: ["served-objects" as const], soak: APPLICATION_NAMES }).map((application) => ({
+  ...extent({ gate: ["served-objects" as const], soak: OBJECT_APPLICATION_NAMES }).map((application) => ({
     application,
   })),
   ...extent({ gate: [], soak: REPLICATIONS }).map((replication) => ({

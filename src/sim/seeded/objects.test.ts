@@ -4,7 +4,7 @@ import { extent, seeds } from "../../../test/extent.ts";
 import { describeReplay } from "../campaign/replay.ts";
 import type { SimulationOptions } from "../simulate.ts";
 import { trySimulationWithApplication } from "../simulate-application.ts";
-import { APPLICATION_NAMES } from "../workloads/objects/names.ts";
+import { OBJECT_APPLICATION_NAMES } from "../workloads/objects/names.ts";
 
 const VARIANTS: readonly Pick<SimulationOptions, "mix" | "replication" | "reshard" | "placement">[] = [
   { mix: "everything", replication: "raft" },
@@ -14,7 +14,7 @@ const VARIANTS: readonly Pick<SimulationOptions, "mix" | "replication" | "reshar
   { mix: "partitions", replication: "raft", placement: "range" },
 ];
 
-const CASES = APPLICATION_NAMES.flatMap((application) =>
+const CASES = OBJECT_APPLICATION_NAMES.flatMap((application) =>
   seeds(extent({ gate: 1, soak: 10 })).map((seed) => [application, seed] as const),
 );
 

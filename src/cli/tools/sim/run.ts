@@ -1,4 +1,4 @@
-/** Runs a simulation of any kind. A swarm needs code of the server, which only this layer can give it. */
+/** Runs a simulation of any kind. Swarms and subscribers need code of the server, which only this layer can give them. */
 import { PassThrough } from "node:stream";
 import type { Logger } from "../../../core/world.ts";
 import type { Node } from "../../../node/node.ts";
@@ -8,11 +8,12 @@ import type { SimulationOptions, SimulationResult } from "../../../sim/simulate.
 import type { LogIn } from "../../../sim/swarm/features/users.ts";
 import { trySwarm } from "../../../sim/swarm/swarm.ts";
 import { simulatedBackups } from "./backups.ts";
+import { channelEndpoints } from "./endpoints.ts";
 import { SimulatedFollowing } from "./following.ts";
 
 export const runSimulation = (options: SimulationOptions): Promise<SimulationResult> =>
   options.swarm === undefined
-    ? trySimulationWithApplication(options)
+    ? trySimulationWithApplication(options, channelEndpoints)
     : trySwarm(options, simulatedBackups, simulatedLogins(), (scene) => new SimulatedFollowing(scene));
 
 const ignore = (): void => undefined;

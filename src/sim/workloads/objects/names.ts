@@ -33,10 +33,16 @@ export const APPLICATIONS = {
     meaning:
       "pages with lists of rows that come and go: each view shows one committed state, and never an older one",
   },
+  subscribers: {
+    meaning: "Redis, HTTP and typed subscribers: each hears every message in order, or is told",
+  },
 } as const;
 
 export type ApplicationName = keyof typeof APPLICATIONS;
 
 export const APPLICATION_NAMES = Object.keys(APPLICATIONS) as readonly ApplicationName[];
+
+/** `subscribers` needs the server's endpoints. */
+export const OBJECT_APPLICATION_NAMES = APPLICATION_NAMES.filter((name) => name !== "subscribers");
 
 export const isApplicationName = (name: string): name is ApplicationName => Object.hasOwn(APPLICATIONS, name);

@@ -4,6 +4,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { PageError } from "../../../objects/page/errors.ts";
 import { MethodError } from "../../../objects/state/errors.ts";
+import type { Application } from "../../application/application.ts";
 import type { ObjectPromises } from "../../checkers/features/objects.ts";
 import type { Verdict } from "../../checkers/verdict.ts";
 import type { HistoryEvent, HistoryValue } from "../../history/event.ts";
@@ -15,7 +16,12 @@ export interface ObjectWorkload<K extends Keyspaces> {
   readonly client: ClientOptions<K>;
   readonly promises: ObjectPromises;
   /** Works until `isHealed`, then records the final state of every object. */
-  test(simulation: Simulation<K>, recorder: Recorder, isHealed: () => boolean): Promise<void>;
+  test(
+    simulation: Simulation<K>,
+    recorder: Recorder,
+    isHealed: () => boolean,
+    application: Application,
+  ): Promise<void>;
   /** The verdict of a checker of its own, also for a run that has not come to its end. */
   verdict?(): Verdict | undefined;
 }
