@@ -210,11 +210,15 @@ export interface ChannelsInfo {
   }[];
 }
 
-/** Publish/subscribe. The channel's name chooses the guarantee: docs/guides/channels.md. */
+/** Publish/subscribe: docs/guides/channels.md. */
 export interface Channels {
+  /** Why `publish` would refuse the message for its size, or null. */
+  refuseMessage(channel: Uint8Array, message: Uint8Array): Failure | null;
+  /** What `publish` answers, without publishing. */
+  countReceivers(channel: Uint8Array, done: (count: number) => void): void;
   /**
-   * Calls back once the message is on its way to all nodes or, if reliable, at a majority; possibly in this
-   * turn. The bytes must stay unchanged until then.
+   * Calls back once the message has its place in the order and this node's subscribers have it. The bytes must stay
+   * unchanged until then.
    */
   publish(channel: Uint8Array, message: Uint8Array, done: (outcome: PublishOutcome) => void): void;
   /** The same, and tells the position of a message that a reliable channel has accepted. */

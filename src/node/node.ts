@@ -151,6 +151,7 @@ export class Node implements KvorumNode {
       joinTimeout: options.requestTimeout,
       limit: options.limits.maxSubscriptions,
       refusal: () => this.#requests.refuseBelowFloor(),
+      teaches: options.teachesBroadcast,
     });
     this.relay = new CallRelay({
       clock,

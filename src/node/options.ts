@@ -207,6 +207,8 @@ export interface NodeOptions {
   readonly tracer?: Tracer | undefined;
   /** Receives replica events, for the checkers of a simulation. Absent in production. */
   readonly observe?: (event: ReplicaEvent) => void;
+  /** For the playground: a channel's name chooses a broadcast protocol, whose anomalies a lesson can then show. */
+  readonly teachesBroadcast?: boolean | undefined;
 }
 
 export type ReplicaEvent = { readonly era?: number } & (

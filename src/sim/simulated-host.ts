@@ -76,7 +76,7 @@ export interface HostOptions {
   readonly defaultShards?: number;
   readonly node?: Pick<
     NodeOptions,
-    "defaultKeyspace" | "merging" | "tracer" | "maxClockSkew" | "fixedTimes" | "rejoins"
+    "defaultKeyspace" | "merging" | "tracer" | "maxClockSkew" | "fixedTimes" | "teachesBroadcast" | "rejoins"
   >;
   /** Milliseconds that a request may take. Default: 2000. */
   readonly requestTimeout?: number;

@@ -11,7 +11,7 @@ export const SAMPLE: readonly string[] = [
   "src/node/cluster/members.test.ts",
   "src/node/catalog/upgrade.test.ts",
   "src/node/moving/migration/requests.test.ts",
-  "src/node/network/channels/rumors.test.ts",
+  "src/node/network/channels/broadcast/rumors.test.ts",
   "src/node/node.test.ts",
   "src/node/report/journal.test.ts",
   "src/node/calls/meter.test.ts",

@@ -18,6 +18,8 @@ import { partitions } from "../../sim/world/network-faults.ts";
 import { passing } from "../cluster.testkit.ts";
 
 const HOSTS = ["n1", "n2", "n3"];
+/** The cluster version at which a node can be behind what a client has published elsewhere. */
+const WITH_GROUPS = 12;
 const keyspaces = {
   plain: channel<number>(),
   jobs: channel<number>({ order: "fifo" }),
@@ -88,8 +90,8 @@ async function clientAt(story: Story, host: string) {
   return { db, way, moveTo };
 }
 
-function scene() {
-  const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
+function scene(peerVersion = PEER_VERSION) {
+  const story = new Story({ defaultShards: 1, peerVersion });
   const run = <T>(promise: Promise<T>): Promise<T> => passing(story.cluster, promise);
   const pass = (ms: number) => run(new Promise<void>((done) => story.cluster.scheduler.after(ms, done)));
   /** Values, and the reasons of gaps. */
@@ -147,7 +149,7 @@ describe("after a client switches nodes", () => {
   test.each(["jobs", "chat", "orders"] as const)(
     "a publisher of %s keeps its messages in order",
     async (name) => {
-      const { story, run, pass, record } = scene();
+      const { story, run, pass, record } = scene(WITH_GROUPS);
       const publisher = await clientAt(story, "n1");
       const heard = await record((await clientAt(story, "n3")).db[name].subscribe());
       await run(publisher.db[name].publish(1));
@@ -168,7 +170,7 @@ describe("after a client switches nodes", () => {
   );
 
   test("a FIFO publisher also waits for nodes that lack messages which its new node has", async () => {
-    const { story, run, pass, record } = scene();
+    const { story, run, pass, record } = scene(WITH_GROUPS);
     const publisher = await clientAt(story, "n1");
     await record((await clientAt(story, "n3")).db.jobs.subscribe());
     story.cluster.network.block(partitions.isolate(HOSTS, "n3"));
@@ -214,7 +216,7 @@ describe("after a client switches nodes", () => {
   });
 
   test("ordering is given up, and reported, after 30 s at a node that stays behind", async () => {
-    const { story, run, pass, record } = scene();
+    const { story, run, pass, record } = scene(WITH_GROUPS);
     const { db, moveTo } = await clientAt(story, "n1");
     const heard = await record((await clientAt(story, "n2")).db.chat.subscribe());
     story.host("n2").node!.channels.follows = () => false;

@@ -15,7 +15,7 @@ import type { Operation } from "../../data/engine/log/batch.ts";
 import type { Gone } from "../../core/gone.ts";
 import { floorOf } from "../catalog/floor.ts";
 import type { CatalogApplier } from "../replicas/catalog-applier.ts";
-import { type Catalog, committedVersion } from "../catalog/state.ts";
+import { type Catalog, committedVersion, DEFAULT_KEYSPACE, DEFAULT_LIMITS } from "../catalog/state.ts";
 import { refuseUnsupported, requiredVersionOf } from "../catalog/upgrade.ts";
 import { Administration } from "../cluster/administration.ts";
 import { BackupProgress } from "../cluster/backup/progress.ts";
@@ -309,6 +309,7 @@ export class Running {
         this.router.onLeaderChange(group);
         if (group === SYSTEM_GROUP) {
           this.#views.onSystemLeader();
+          this.#host.channels.onSystemLeader();
           this.#moveKeys();
         }
         this.#migrations.wake();
@@ -351,6 +352,9 @@ export class Running {
       send,
       change,
       voters: () => this.#systemVoters(),
+      leadership: () => this.replicas.ordered(SYSTEM_GROUP)?.machine ?? { term: 0, leader: null },
+      clusterVersion: () => table().clusterVersion,
+      maxValueBytes: () => (table().keyspace(DEFAULT_KEYSPACE)?.limits ?? DEFAULT_LIMITS).maxValueBytes,
       isCutOff: () => this.isCutOff(),
       decides: leadsSystemGroup,
       isUp: (node) => transport.isUp(node),

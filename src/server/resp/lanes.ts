@@ -37,7 +37,7 @@ const outsideLogs = (access: Route["access"], lane: string): Route => ({
 });
 
 /** They wait for their majority together, and the node sends them in order. */
-export const RELIABLE_PUBLICATIONS = outsideLogs("write", "publications");
+export const PUBLICATIONS = outsideLogs("write", "publications");
 
 const SEEN_IN_ORDER: ReadonlySet<string> = new Set([
   "reset",

@@ -11,9 +11,8 @@ import { lacksCode } from "../../data/scripts/commands.ts";
 import type { CallOptions, ReplyCallback } from "../../node/api.ts";
 import { ELSEWHERE } from "../../node/requests/read-order.ts";
 import { carriesValues } from "../../node/calls/key-groups.ts";
-import { guaranteeOf, isBestEffort } from "../../node/network/channels/guarantees.ts";
 import type { DataCommand } from "./command-facts.ts";
-import { RELIABLE_PUBLICATIONS, type Route, routeOf, type Sender } from "./lanes.ts";
+import { PUBLICATIONS, type Route, routeOf, type Sender } from "./lanes.ts";
 import { type CommandOrder, PipelinedCommand } from "./order.ts";
 import type { Member, Runs } from "./runs.ts";
 import type { ScriptCalls } from "./script-calls.ts";
@@ -328,8 +327,8 @@ export class OrderedOperation extends RunningCommand {
   }
 
   override findRoute(): Route | null {
-    const isReliable = this.command.name === "publish" && !isBestEffort(guaranteeOf(this.args[0]!));
-    return isReliable ? RELIABLE_PUBLICATIONS : null;
+    const { name } = this.command;
+    return name === "publish" || name === "spublish" ? PUBLICATIONS : null;
   }
 
   protected execute(): void {

@@ -228,11 +228,11 @@ describe("refusals", () => {
     expect(subscribe).toMatch(/^-ERR/);
   });
 
-  test("a message over its guarantee's limit", async () => {
-    expect(await client.call("PUBLISH", "fifo:a", "x".repeat(70_000))).toMatch(
-      /^-ERR The message is larger than its channel's guarantee allows/,
+  test("a channel whose name is longer than a key", async () => {
+    expect(await client.call("PUBLISH", "x".repeat(70_000), "a")).toMatch(
+      /^-ERR A channel's name has at most/,
     );
-    expect(await client.call("PUBLISH", "a", "x".repeat(70_000))).toBe(0);
+    expect(await client.call("PUBLISH", "fifo:a", "x".repeat(70_000))).toBe(0);
   });
 });
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { RELIABLE_PUBLICATIONS, type Route } from "./lanes.ts";
+import { PUBLICATIONS, type Route } from "./lanes.ts";
 import { CommandOrder, PipelinedCommand } from "./order.ts";
 import { type Load, Window } from "./window.ts";
 
@@ -26,7 +26,7 @@ function launches({ window, order, underWay }: Client, count: number): { readonl
   const started: number[] = [];
   class Command extends PipelinedCommand {
     readonly number = numbers++;
-    findRoute = (): Route => RELIABLE_PUBLICATIONS;
+    findRoute = (): Route => PUBLICATIONS;
     start(): void {
       underWay.push(this);
       window.launch({ position: 0, run: () => started.push(this.number) });

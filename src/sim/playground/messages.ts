@@ -9,7 +9,7 @@ import { type Cell, textOf as cellText } from "../../data/merging/cells.ts";
 import { decodeDelta, type Item } from "../../data/merging/delta.ts";
 import { isPresent } from "../../data/merging/stamped.ts";
 import { GUARANTEES } from "../../node/network/channels/guarantees.ts";
-import { RUMORS } from "../../node/network/channels/rumors.ts";
+import { RUMORS } from "../../node/network/channels/broadcast/rumors.ts";
 import { decodePacket } from "../../node/network/mesh/packet.ts";
 import { decodePeerFrame, MESH_FRAME } from "../../node/network/peers/frames.ts";
 import { activeCodec, decodeNote } from "../../protocols/active/codec.ts";

@@ -72,6 +72,7 @@ export class World {
         merging: tuningOf(setup),
         maxClockSkew: Infinity,
         fixedTimes: true,
+        teachesBroadcast: true,
       },
     });
   }

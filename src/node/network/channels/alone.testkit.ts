@@ -1,8 +1,10 @@
 /** Channels of a node that is alone, in real time: for tests of the endpoints. */
 import { nodeId } from "../../../core/ids.ts";
 import { SILENT } from "../../../core/silent-logger.ts";
+import { PEER_VERSION } from "../../../core/world.ts";
 import { NodeClock } from "../../../io/world/node-clock.ts";
 import { changeChannels, NO_CHANNEL_MEMBERS } from "../../catalog/channels.ts";
+import { DEFAULT_LIMITS } from "../../catalog/state.ts";
 import { Channels } from "./channels.ts";
 import type { ChannelsProcess } from "./context.ts";
 
@@ -12,6 +14,9 @@ export const ONLY_PROCESS: Omit<ChannelsProcess, "change"> = {
   incarnation: 7,
   others: () => [],
   voters: () => [nodeId(1)],
+  leadership: () => ({ term: 1, leader: nodeId(1) }),
+  clusterVersion: () => PEER_VERSION,
+  maxValueBytes: () => DEFAULT_LIMITS.maxValueBytes,
   isCutOff: () => false,
   send: () => false,
   decides: () => true,

@@ -1,21 +1,16 @@
 /**
- * Cluster-wide publish/subscribe: hosts one broadcast group per guarantee, and delivers to local subscribers.
- * See docs/guides/channels.md for the guarantees.
- *
- * Views come from the catalog, which every node applies in the same order (`catalog/channels.ts`). A node
- * joins once a client publishes or subscribes anywhere; until then nothing is sent or written. The system
- * group's leader removes dead members from reliable groups. A removed node rejoins by itself as a new member,
- * and its subscribers are told that they may have missed messages. Best effort needs no agreement on
- * liveness, so it removes nobody.
+ * Cluster-wide publish/subscribe (docs/guides/channels.md). The sequence brings every message to every node, in one
+ * order, and the fan-out hands it to the node's subscribers.
  */
-import { binaryString, ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
+import { binaryString } from "../../../core/bytes.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { Failure } from "../../../core/reply.ts";
-import type { TimerHandle } from "../../../core/world.ts";
+import { OLDEST_PEER_VERSION, type TimerHandle } from "../../../core/world.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { refuseLongChannel } from "../../../data/commands/shard-channels.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 import type { ListenerCounts } from "../../../data/engine/state/scope.ts";
-import type { Position, View } from "../../../protocols/broadcast/index.ts";
+import type { Position } from "../../../protocols/broadcast/index.ts";
 import type {
   ChannelListener,
   Channels as ChannelsApi,
@@ -24,58 +19,43 @@ import type {
   NodeMetrics,
   PublishOutcome,
 } from "../../api.ts";
-import { type ChannelCommand, type ChannelMembership, NO_CHANNEL_MEMBERS } from "../../catalog/channels.ts";
+import type { ChannelMembership } from "../../catalog/channels.ts";
 import { encodeChannelFrame } from "../peers/frames.ts";
+import { BroadcastGroups } from "./broadcast/groups.ts";
 import { Census } from "./census.ts";
 import type { ChannelsContext, ChannelsProcess } from "./context.ts";
 import { FanOut } from "./fan-out.ts";
-import { ChannelGroup } from "./group.ts";
-import {
-  ALL_GUARANTEES,
-  GUARANTEES,
-  type Guarantee,
-  guaranteeOf,
-  isBestEffort,
-  optionsOf,
-} from "./guarantees.ts";
-import { ChannelRumors, RUMORS } from "./rumors.ts";
+import { ALL_GUARANTEES, GUARANTEES, guaranteeOf, isBestEffort, MISSED, optionsOf } from "./guarantees.ts";
+import { decodeMessage, encodeMessage } from "./sequence/messages.ts";
+import { Sequence } from "./sequence/sequence.ts";
 import { Subscriptions } from "./subscriptions.ts";
 
-interface Joining {
-  readonly guarantee: Guarantee;
-  readonly done: (failure: Failure | null) => void;
-  readonly deadline: TimerHandle;
-}
-
-const NOT_JOINED =
-  "This node is not in the channels' group: the system group has no leader, or a member that does not answer has still to be taken out.";
-
-/** The guarantee code of frames that carry subscription counts. */
+/** The codes of frames, beside those of the broadcast groups. */
+export const SEQUENCE = 253;
 const CENSUS = 255;
 
-const SWEEP_MS = 1000;
-/** Without membership from peer to peer: a member without a connection for so long is taken out. */
-const ABSENT_MS = 10_000;
+/** As long as a key. */
+const MAX_NAME_BYTES = 64 << 10;
 
+const SWEEP_MS = 1000;
 /** A node that is cut off dismisses its subscribers after so many sweeps, when it also ceases to be ready. */
 const DISMISS_AFTER_SWEEPS = 6;
 
+const NO_LEADER = { term: 0, leader: null };
+const NO_IDENTITY = failureReply("unreachable", "This node does not know yet who it is.");
+
 export class Channels implements ChannelsApi {
+  /** Null until the node has its identity. */
+  sequence: Sequence | null = null;
   readonly #context: ChannelsContext;
   readonly #subscriptions = new Subscriptions();
   readonly #fanOut: FanOut;
   readonly #census: Census;
-  readonly #groups = new Map<Guarantee, ChannelGroup>();
-  readonly #joining = new Set<Joining>();
-  readonly #absentSince = new Map<NodeId, number>();
   readonly #counters = { published: 0, delivered: 0, lost: 0, refused: 0, interruptions: 0 };
   #process: ChannelsProcess | null = null;
-  #rumors: ChannelRumors | null = null;
-  #membership: ChannelMembership = NO_CHANNEL_MEMBERS;
-  /** A membership in which this process missed a view, and which it therefore abandons. */
-  #abandoned: number | null = null;
-  #wanted = false;
-  #changing = false;
+  #groups: BroadcastGroups | null = null;
+  /** Subscribers may have joined something other than the present sequence. */
+  #hasStrays = false;
   #sweeper: TimerHandle | null = null;
   #cutOffSweeps = 0;
   #closed = false;
@@ -94,28 +74,38 @@ export class Channels implements ChannelsApi {
 
   /** Also called again after the node's identity has changed; local subscriptions are kept. */
   start(process: ChannelsProcess): void {
-    for (const group of this.#groups.values()) group.close();
-    this.#groups.clear();
-    this.#membership = NO_CHANNEL_MEMBERS;
-    this.#abandoned = null;
+    this.sequence?.close();
+    this.#groups?.close();
     this.#process = process;
+    this.#hasStrays = this.#subscriptions.count > 0;
+    const deliver = (channel: Uint8Array, message: Uint8Array, position: Position): void => {
+      this.#counters.delivered++;
+      this.#fanOut.add(channel, message, position);
+    };
     const context = { ...this.#context, ...process };
-    this.#rumors?.close();
-    const rumors = new ChannelRumors(context, (origin, message) =>
-      this.#groups.get("rumor")?.onMessage(origin, message),
+    this.#groups = new BroadcastGroups(context, { deliver, miss: (kind, count) => this.#miss(kind, count) });
+    this.sequence = new Sequence({
+      ...context,
+      timeout: context.joinTimeout,
+      audience: {
+        deliver,
+        after: (done) => this.#fanOut.after(done),
+        miss: (count) => this.#miss(MISSED, count),
+        isEmpty: () => this.#subscriptions.count === 0,
+      },
+      leadership: () =>
+        process.clusterVersion() < SINCE.sequencedChannels ? NO_LEADER : process.leadership(),
+      isMember: (node) => process.others().includes(node),
+      send: (to, message) => void process.send(to, encodeChannelFrame(SEQUENCE, encodeMessage(message))),
+    });
+  }
+
+  /** Whether the broadcast groups carry the messages. A node that knows no catalog yet expects the sequence. */
+  get #usesGroups(): boolean {
+    const version = this.#process?.clusterVersion() ?? 0;
+    return (
+      this.#context.teaches === true || (version >= OLDEST_PEER_VERSION && version < SINCE.sequencedChannels)
     );
-    this.#rumors = rumors;
-    for (const guarantee of GUARANTEES) {
-      const group = new ChannelGroup(context, guarantee, {
-        ...(guarantee === "rumor" && { spread: (message: Uint8Array) => rumors.spread(message) }),
-        deliver: (payload, position) => this.#deliver(payload, position),
-        lost: (count) => (this.#counters.lost += count),
-        joined: () => this.#joined(guarantee),
-        interrupted: () => this.#interrupted(guarantee),
-      });
-      this.#groups.set(guarantee, group);
-    }
-    if (this.#wanted) this.#participate();
   }
 
   /**
@@ -123,35 +113,40 @@ export class Channels implements ChannelsApi {
    * it.
    */
   follow(membership: ChannelMembership): void {
-    const before = this.#membership;
-    if (this.#closed || this.#process === null || membership.epoch <= before.epoch) return;
-    const own = this.#own();
-    if (own !== null && own.since !== null && membership.epoch > before.epoch + 1)
-      this.#abandoned = own.since;
-    this.#membership = membership;
-    for (const [guarantee, group] of this.#groups) group.enter(this.#viewOf(guarantee));
-    const now = this.#own();
-    if (now === null || now.since === null) this.#participate();
+    if (this.#closed) return;
+    if (this.#usesGroups) this.#groups?.follow(membership);
+    else this.#gatherStrays();
+  }
+
+  onSystemLeader(): void {
+    this.#context.clock.defer(() => this.sequence?.followLeader());
   }
 
   /** Throws `CodecError` on what is malformed. */
   onMessage(from: NodeId, code: number, message: Uint8Array): void {
-    if (code === CENSUS) {
-      this.#census.onMessage(from, message);
-      return;
-    }
-    if (code === RUMORS) {
-      this.#rumors?.onMessage(from, message);
-      return;
-    }
-    const guarantee = GUARANTEES[code];
-    if (guarantee === undefined) throw new CodecError(`unknown guarantee ${code}`);
-    this.#groups.get(guarantee)?.onMessage(from, message);
+    if (code === CENSUS) this.#census.onMessage(from, message);
+    else if (code === SEQUENCE) this.sequence?.onMessage(from, decodeMessage(message));
+    else this.#groups?.onMessage(from, code, message);
   }
 
   onPeerDown(peer: NodeId): void {
     this.#census.onPeerDown(peer);
-    for (const group of this.#groups.values()) group.onUnreachable(peer);
+    this.sequence?.onPeerDown(peer);
+    this.#groups?.onPeerDown(peer);
+  }
+
+  refuseMessage(channel: Uint8Array, message: Uint8Array): Failure | null {
+    const most = this.#usesGroups
+      ? optionsOf(guaranteeOf(channel)).maxPayloadBytes - channel.length - 4
+      : (this.#process?.maxValueBytes() ?? Infinity);
+    if (message.length > most)
+      return failureReply(
+        "too-large",
+        `A message has at most ${most} bytes, and this one has ${message.length}.`,
+      );
+    if (channel.length > MAX_NAME_BYTES)
+      return failureReply("too-large", `A channel's name has at most ${MAX_NAME_BYTES} bytes.`);
+    return refuseLongChannel(channel.length, this.#subscriptions.patternCount + this.#census.patternCount);
   }
 
   publish(channel: Uint8Array, message: Uint8Array, done: (outcome: PublishOutcome) => void): void {
@@ -163,65 +158,42 @@ export class Channels implements ChannelsApi {
     message: Uint8Array,
     done: (outcome: PublishOutcome, position: Position | null) => void,
   ): void {
-    const guarantee = guaranteeOf(channel);
-    const group = this.#groups.get(guarantee);
-    if (group === undefined) {
-      this.#counters.refused++;
-      done(failureReply("unreachable", "This node does not know yet who it is."), null);
-      return;
-    }
-    const refusal =
-      this.#context.refusal?.() ??
-      refuseLongChannel(channel.length, this.#subscriptions.patternCount + this.#census.patternCount);
-    if (refusal !== null) {
-      this.#counters.refused++;
-      done(refusal, null);
-      return;
-    }
-    if (!this.#wanted) this.#participate();
-    group.publish(encodePayload(channel, message), (outcome) => {
+    const settle = (outcome: Position | Failure | null): void => {
       if (outcome instanceof Failure) {
         this.#counters.refused++;
-        done(outcome, null);
-        return;
+        return done(outcome, null);
       }
       this.#counters.published++;
-      const name = binaryString(channel);
-      const position = isBestEffort(guarantee) ? null : outcome;
-      this.#census.askOnce(() =>
-        done(this.#subscriptions.receivers(name) + this.#census.receivers(name), position),
-      );
-    });
+      const position = outcome === null || isBestEffort(guaranteeOf(channel)) ? null : outcome;
+      this.countReceivers(channel, (count) => done(count, position));
+    };
+    const refusal = this.#context.refusal?.() ?? this.refuseMessage(channel, message);
+    if (refusal !== null || this.sequence === null) settle(refusal ?? NO_IDENTITY);
+    else if (this.#usesGroups) this.#groups!.publish(channel, message, settle);
+    else this.sequence.submit([[channel, message]], null, settle);
+  }
+
+  countReceivers(channel: Uint8Array, done: (count: number) => void): void {
+    const name = binaryString(channel);
+    this.#census.askOnce(() => done(this.#subscriptions.receivers(name) + this.#census.receivers(name)));
   }
 
   follows(channel: Uint8Array, positions: readonly Position[]): boolean {
-    if (!this.#wanted) this.#participate();
-    return this.#groups.get(guaranteeOf(channel))?.follows(positions) ?? false;
+    return !this.#usesGroups || (this.#groups?.follows(channel, positions) ?? false);
   }
 
   join(channel: Uint8Array, done: (failure: Failure | null) => void, count = 1): void {
-    if (this.#closed) {
-      done(failureReply("closing"));
-      return;
-    }
     const { limit } = this.#context;
-    if (this.#subscriptions.count + count > limit) {
-      done(failureReply("overloaded", `This node has ${limit} subscriptions at most (maxSubscriptions).`));
-      return;
-    }
-    const guarantee = guaranteeOf(channel);
-    if (this.#groups.get(guarantee)?.joined === true) {
-      done(null);
-      return;
-    }
-    const { clock, joinTimeout } = this.#context;
-    const deadline = clock.setTimer(joinTimeout, () => {
-      this.#joining.delete(joining);
-      done(failureReply("unreachable", NOT_JOINED));
-    });
-    const joining: Joining = { guarantee, done, deadline };
-    this.#joining.add(joining);
-    if (!this.#wanted) this.#participate();
+    if (this.#closed) return done(failureReply("closing"));
+    if (this.#subscriptions.count + count > limit)
+      return done(
+        failureReply("overloaded", `This node has ${limit} subscriptions at most (maxSubscriptions).`),
+      );
+    if (this.sequence === null) return done(NO_IDENTITY);
+    this.#sweeper ??= this.#context.clock.setTimer(SWEEP_MS, () => this.#sweep());
+    if (!this.#usesGroups) return this.sequence.whenJoined(done);
+    this.#hasStrays = true;
+    this.#groups!.join(channel, done);
   }
 
   subscribe(channel: Uint8Array, listener: ChannelListener): void {
@@ -273,25 +245,32 @@ export class Channels implements ChannelsApi {
   }
 
   describe(): ChannelsInfo {
-    const { channelCount, patternCount } = this.#subscriptions;
+    const { channelCount: channels, patternCount: patterns } = this.#subscriptions;
+    const carried = this.#usesGroups ? this.#groups?.describe() : undefined;
+    return { ...(carried ?? this.#describeSequence()), channels, patterns, counters: this.#counters };
+  }
+
+  #describeSequence(): Pick<ChannelsInfo, "epoch" | "members" | "groups"> {
+    if (this.sequence === null) return { epoch: 0, members: [], groups: [] };
+    const { term, members, heldBack, ...detail } = this.sequence.status();
+    const group = {
+      order: "total",
+      reliability: "reliable",
+      joined: this.sequence.hasJoined,
+      heldBack,
+      detail,
+    };
     return {
-      epoch: this.#membership.epoch,
-      members: this.#membership.members.map(({ node, since }) => ({ node, reliable: since !== null })),
-      channels: channelCount,
-      patterns: patternCount,
-      counters: this.#counters,
-      groups: [...this.#groups].map(([guarantee, group]) => {
-        const { order, reliability } = optionsOf(guarantee);
-        const { joined, heldBack } = group;
-        return { guarantee, order, reliability, joined, heldBack, detail: group.status() };
-      }),
+      epoch: term,
+      members: members.map((node) => ({ node, reliable: true })),
+      groups: GUARANTEES.map((guarantee) => ({ guarantee, ...group })),
     };
   }
 
   /** Counters and gauges, by their names. */
   metrics(): NodeMetrics {
     const { published, delivered, lost, refused, interruptions } = this.#counters;
-    const groups = [...this.#groups.values()];
+    const carrier = this.#usesGroups ? this.#groups : this.sequence?.status();
     return {
       counters: {
         channel_messages_published_total: published,
@@ -303,58 +282,30 @@ export class Channels implements ChannelsApi {
       gauges: {
         channels: this.#subscriptions.channelCount,
         channel_patterns: this.#subscriptions.patternCount,
-        channel_messages_held_back: groups.reduce((sum, { heldBack }) => sum + heldBack, 0),
+        channel_messages_held_back: carrier?.heldBack ?? 0,
       },
     };
   }
 
   close(): void {
     this.#closed = true;
-    this.#census.close();
-    this.#rumors?.close();
     this.#sweeper?.cancel();
-    for (const { deadline, done } of this.#joining) {
-      deadline.cancel();
-      done(failureReply("closing"));
-    }
-    this.#joining.clear();
-    for (const group of this.#groups.values()) group.close();
-  }
-
-  /** This process's entry, not that of an earlier incarnation of the node. */
-  #own(): ChannelMembership["members"][number] | null {
-    const { self, incarnation } = this.#process ?? {};
-    const own = this.#membership.members.find(({ node }) => node === self);
-    return own === undefined || own.life !== incarnation ? null : own;
-  }
-
-  /** Leaves out earlier incarnations of this node, and a membership that it has abandoned. */
-  #viewOf(guarantee: Guarantee): View {
-    const { epoch, members } = this.#membership;
-    const { self, incarnation } = this.#process!;
-    const isReliable = !isBestEffort(guarantee);
-    return {
-      epoch,
-      members: members.flatMap(({ node, life, joined, since }) => {
-        if (node === self && (life !== incarnation || (isReliable && since === this.#abandoned))) return [];
-        if (!isReliable) return { node, since: joined };
-        return since === null ? [] : { node, since };
-      }),
-    };
-  }
-
-  /** Joins publish/subscribe, and stays a member from now on. */
-  #participate(): void {
-    this.#wanted = true;
-    if (this.#process === null || this.#closed) return;
-    this.#propose();
-    this.#sweeper ??= this.#context.clock.setTimer(SWEEP_MS, () => this.#sweep());
+    this.#census.close();
+    this.sequence?.close();
+    this.#groups?.close();
   }
 
   #sweep(): void {
     this.#sweeper = this.#context.clock.setTimer(SWEEP_MS, () => this.#sweep());
-    this.#propose();
+    if (!this.#usesGroups) this.#gatherStrays();
     this.#dismissIfCutOff();
+  }
+
+  /** They subscribe again, which joins the sequence. */
+  #gatherStrays(): void {
+    if (!this.#hasStrays) return;
+    this.#hasStrays = false;
+    this.#miss(MISSED, 0);
   }
 
   /**
@@ -362,80 +313,32 @@ export class Channels implements ChannelsApi {
    * that is slow to notice or for want of another node, are dismissed again at doubling intervals.
    */
   #dismissIfCutOff(): void {
-    this.#cutOffSweeps = this.#process!.isCutOff() ? this.#cutOffSweeps + 1 : 0;
+    const isCutOff = this.#process!.isCutOff() || this.sequence!.isAdrift;
+    this.#cutOffSweeps = isCutOff ? this.#cutOffSweeps + 1 : 0;
     const doublings = Math.log2(this.#cutOffSweeps / DISMISS_AFTER_SWEEPS);
-    if (doublings < 0 || !Number.isInteger(doublings)) return;
-    const listeners = new Set(Array.from(this.#subscriptions.all(), ({ listener }) => listener));
-    for (const listener of listeners) listener.onInterrupted(ALL_GUARANTEES);
+    if (doublings >= 0 && Number.isInteger(doublings)) this.#interrupt(ALL_GUARANTEES);
   }
 
-  /** Proposes one change at a time; the next sweep finds any others. */
-  #propose(): void {
-    const command = this.#nextChange();
-    if (command === null || this.#changing) return;
-    this.#changing = true;
-    this.#process!.change(command, () => (this.#changing = false));
-  }
-
-  #nextChange(): ChannelCommand | null {
-    const { self, incarnation, decides } = this.#process!;
-    const own = this.#own();
-    if (own === null || own.since === null) return { type: "channel-join", node: self, life: incarnation };
-    if (own.since === this.#abandoned) return { type: "channel-leave", node: self, since: own.since };
-    if (!decides()) return null;
-    for (const { node, since } of this.#membership.members)
-      if (node !== self && since !== null && this.#isGone(node))
-        return { type: "channel-leave", node, since };
-    return null;
-  }
-
-  #isGone(node: NodeId): boolean {
-    const { isUp, isDead } = this.#process!;
-    if (isUp(node)) {
-      this.#absentSince.delete(node);
-      return false;
-    }
-    const now = this.#context.clock.now();
-    const since = this.#absentSince.get(node) ?? now;
-    this.#absentSince.set(node, since);
-    return isDead(node) ?? now - since >= ABSENT_MS;
-  }
-
-  #joined(guarantee: Guarantee): void {
-    for (const joining of this.#joining) {
-      if (joining.guarantee !== guarantee) continue;
-      this.#joining.delete(joining);
-      joining.deadline.cancel();
-      joining.done(null);
-    }
-  }
-
-  #deliver(payload: Uint8Array, position: Position): void {
-    const reader = new ByteReader(payload);
-    const channel = reader.bytes();
-    this.#counters.delivered++;
-    this.#fanOut.add(channel, reader.raw(reader.remaining), position);
-  }
-
-  #interrupted(guarantee: Guarantee): void {
+  /** `kind`: `MISSED`, or the guarantee of a broadcast group. */
+  #miss(kind: string, count: number): void {
+    this.#counters.lost += count;
     this.#counters.interruptions++;
-    this.#context.logger.warn(
-      { guarantee },
-      "this node was cut off: subscribers to reliable channels may have missed messages",
-    );
-    const told = new Set<ChannelListener>();
-    for (const { listener, channel } of this.#subscriptions.all()) {
-      // A pattern may match channels of every guarantee.
-      if (told.has(listener) || (channel !== null && guaranteeOf(channel) !== guarantee)) continue;
-      told.add(listener);
-      listener.onInterrupted(guarantee);
-    }
+    if (this.#subscriptions.count > 0)
+      this.#context.logger.warn(
+        { messages: count },
+        "subscribers are told that they may have missed messages",
+      );
+    this.#interrupt(kind);
   }
-}
 
-function encodePayload(channel: Uint8Array, message: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(channel.length + message.length + 4);
-  writer.bytes(channel);
-  writer.raw(message);
-  return writer.finish();
+  #interrupt(kind: string): void {
+    const isForAll = kind === MISSED || kind === ALL_GUARANTEES;
+    this.#fanOut.after(() => {
+      const told = new Set<ChannelListener>();
+      // A pattern may match channels of every guarantee.
+      for (const { listener, channel } of this.#subscriptions.all())
+        if (isForAll || channel === null || guaranteeOf(channel) === kind) told.add(listener);
+      for (const listener of told) listener.onInterrupted(kind);
+    });
+  }
 }

@@ -1,4 +1,5 @@
 /** What publish/subscribe gets from its node. Channels exist also while the node does not serve. */
+import type { Bytes } from "../../../core/encoding/pieces.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Failure } from "../../../core/reply.ts";
 import type { Clock, Logger, Random } from "../../../core/world.ts";
@@ -14,6 +15,8 @@ export interface ChannelsContext {
   readonly limit: number;
   /** Why the node serves no client at all. */
   refusal?(): Failure | null;
+  /** See `NodeOptions.teachesBroadcast`. */
+  readonly teaches?: boolean | undefined;
 }
 
 /** The dependencies that are available once the node has its identity. */
@@ -25,10 +28,15 @@ export interface ChannelsProcess {
   others(): readonly NodeId[];
   /** The voters of the system group. */
   voters(): readonly NodeId[];
+  /** The term of the system group, and its leader if that is known. */
+  leadership(): { readonly term: number; readonly leader: NodeId | null };
+  clusterVersion(): number;
+  /** The most that a value of the default keyspace may have. */
+  maxValueBytes(): number;
   /** Whether this node reaches no majority of them. */
   isCutOff(): boolean;
   /** To be sent this turn; may be lost. False: it surely is. */
-  send(to: NodeId, frame: Uint8Array): boolean;
+  send(to: NodeId, frame: Bytes): boolean;
   /** Proposes the command to the system group, if it is reachable. */
   change(command: ChannelCommand, done: () => void): void;
   /** Whether this node leads the system group, and so removes dead members. */

@@ -1,7 +1,6 @@
 /**
- * The guarantees that a channel can have. The channel's name chooses: up to its first colon, if that is the
- * name of one; otherwise it is what Redis promises. All channels of one guarantee share one group of
- * broadcast, so their order holds across channels.
+ * The guarantees that a channel's name can ask for, up to its first colon. The sequence gives all of them to every
+ * channel, so they matter only to the groups in `broadcast/`.
  */
 import { type BroadcastOptions, DEFAULT_BROADCAST_OPTIONS } from "../../../protocols/broadcast/index.ts";
 
@@ -43,3 +42,6 @@ export const optionsOf = (guarantee: Guarantee): Omit<BroadcastOptions, "id"> =>
 
 /** Stands for all guarantees in `ChannelListener.onInterrupted`: the listener should go to another node. */
 export const ALL_GUARANTEES = "all";
+
+/** In `ChannelListener.onInterrupted`: messages of any channel are missing, and the node is fine again. */
+export const MISSED = "missed";

@@ -28,6 +28,7 @@ import { decodeRequest, encodeRequest, type NumberedRequest } from "../../../api
 import { ByteReader, ByteWriter, CodecError, parseJson } from "../../../core/bytes.ts";
 import { decodeReply, encodeReply } from "../../../core/encoding/reply-codec.ts";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
+import { type Bytes, Pieces } from "../../../core/encoding/pieces.ts";
 import { type GroupId, type NodeId, groupId, nodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { decodeSeen, encodeSeen, type Seen } from "../../../core/replication/seen.ts";
@@ -151,7 +152,9 @@ export function encodeMembershipFrame(message: Uint8Array): Uint8Array {
 }
 
 /** `guarantee`: below 256. */
-export function encodeChannelFrame(guarantee: number, message: Uint8Array): Uint8Array {
+export function encodeChannelFrame(guarantee: number, message: Bytes): Bytes {
+  if (message instanceof Pieces)
+    return new Pieces([Uint8Array.of(KIND.channel, guarantee), ...message.parts]);
   const frame = new Uint8Array(2 + message.length);
   frame[0] = KIND.channel;
   frame[1] = guarantee;

@@ -6,13 +6,13 @@
  *
  * One question for receipts is under way at a time: each answer also makes the machine resend what is in flight.
  */
-import type { NodeId } from "../../../core/ids.ts";
-import type { Millis } from "../../../core/replication/machine.ts";
-import type { Failure } from "../../../core/reply.ts";
-import type { TimerHandle } from "../../../core/world.ts";
-import { failureReply } from "../../../data/engine/failures.ts";
-import type { Broadcast, Position } from "../../../protocols/broadcast/index.ts";
-import type { ChannelsContext, ChannelsProcess } from "./context.ts";
+import type { NodeId } from "../../../../core/ids.ts";
+import type { Millis } from "../../../../core/replication/machine.ts";
+import type { Failure } from "../../../../core/reply.ts";
+import type { TimerHandle } from "../../../../core/world.ts";
+import { failureReply } from "../../../../data/engine/failures.ts";
+import type { Broadcast, Position } from "../../../../protocols/broadcast/index.ts";
+import type { ChannelsContext, ChannelsProcess } from "../context.ts";
 
 interface Unconfirmed {
   readonly position: Position;

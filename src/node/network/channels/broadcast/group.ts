@@ -5,12 +5,12 @@
  *   publish ──▶ (waits until the machine takes it) ──▶ machine ──▶ (reliable: waits for a majority) ──▶ deliver, answer
  *   message ──▶ (waits for its view, if it is of a later one) ──▶ machine
  */
-import { invariant, unreachable } from "../../../core/assert.ts";
-import { type NodeId, requestId } from "../../../core/ids.ts";
-import type { PlainData } from "../../../core/replication/machine.ts";
-import { Failure } from "../../../core/reply.ts";
-import type { TimerHandle } from "../../../core/world.ts";
-import { failureReply } from "../../../data/engine/failures.ts";
+import { invariant, unreachable } from "../../../../core/assert.ts";
+import { type NodeId, requestId } from "../../../../core/ids.ts";
+import type { PlainData } from "../../../../core/replication/machine.ts";
+import { Failure } from "../../../../core/reply.ts";
+import type { TimerHandle } from "../../../../core/world.ts";
+import { failureReply } from "../../../../data/engine/failures.ts";
 import {
   Broadcast,
   type BroadcastEffect,
@@ -20,11 +20,11 @@ import {
   encodeBroadcastMessage,
   type Position,
   type View,
-} from "../../../protocols/broadcast/index.ts";
-import { encodeChannelFrame } from "../peers/frames.ts";
+} from "../../../../protocols/broadcast/index.ts";
+import { encodeChannelFrame } from "../../peers/frames.ts";
 import { Confirmations } from "./confirmations.ts";
-import type { ChannelsContext, ChannelsProcess } from "./context.ts";
-import { type Guarantee, isBestEffort, optionsOf, GUARANTEES } from "./guarantees.ts";
+import type { ChannelsContext, ChannelsProcess } from "../context.ts";
+import { type Guarantee, isBestEffort, optionsOf, GUARANTEES } from "../guarantees.ts";
 
 export interface GroupCallbacks {
   /** Brings a publication to all members, instead of one send per member. */

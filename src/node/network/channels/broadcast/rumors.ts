@@ -19,10 +19,10 @@
  * In a simulation with nine nodes, one crash and 5% of all frames lost, more than 99.5% of the deliveries succeed,
  * and none is duplicated or out of order.
  */
-import { unreachable } from "../../../core/assert.ts";
-import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
-import { type NodeId, nodeId } from "../../../core/ids.ts";
-import type { TimerHandle } from "../../../core/world.ts";
+import { unreachable } from "../../../../core/assert.ts";
+import { ByteReader, ByteWriter } from "../../../../core/bytes.ts";
+import { type NodeId, nodeId } from "../../../../core/ids.ts";
+import type { TimerHandle } from "../../../../core/world.ts";
 import {
   DEFAULT_RUMOR_OPTIONS,
   readRumorMessage,
@@ -32,10 +32,10 @@ import {
   RumorMonger,
   type RumorOptions,
   writeRumorMessage,
-} from "../../../protocols/gossip/index.ts";
-import { encodeChannelFrame } from "../peers/frames.ts";
-import type { ChannelsContext, ChannelsProcess } from "./context.ts";
-import { GUARANTEES } from "./guarantees.ts";
+} from "../../../../protocols/gossip/index.ts";
+import { encodeChannelFrame } from "../../peers/frames.ts";
+import type { ChannelsContext, ChannelsProcess } from "../context.ts";
+import { GUARANTEES } from "../guarantees.ts";
 
 /** The guarantee code of frames that carry rumors. */
 export const RUMORS = 254;

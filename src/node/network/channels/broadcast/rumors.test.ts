@@ -1,12 +1,11 @@
 /** `rumor:` channels in a simulated cluster. What they share with all guarantees is in channels.test.ts. */
 import { expect, test } from "vitest";
-import { extent, seeds } from "../../../../test/extent.ts";
-import { PEER_VERSION } from "../../../core/world.ts";
-import { integrity } from "../../../protocols/broadcast/checkers.testkit.ts";
-import type { SimulatedCluster } from "../../../sim/simulated-cluster.ts";
-import { Story } from "../../../sim/stories.testkit.ts";
-import { bytes, Recorder } from "./channels.testkit.ts";
-import type { Guarantee } from "./guarantees.ts";
+import { extent, seeds } from "../../../../../test/extent.ts";
+import { integrity } from "../../../../protocols/broadcast/checkers.testkit.ts";
+import type { SimulatedCluster } from "../../../../sim/simulated-cluster.ts";
+import { Story } from "../../../../sim/stories.testkit.ts";
+import { bytes, Recorder } from "../channels.testkit.ts";
+import type { Guarantee } from "../guarantees.ts";
 
 function listening(story: Story, guarantee: Guarantee): Recorder {
   const recorder = new Recorder(story, guarantee);
@@ -21,7 +20,7 @@ function listening(story: Story, guarantee: Guarantee): Recorder {
 const cutLink = ({ network }: SimulatedCluster): void => network.block(["n1>n3", "n3>n1"]);
 
 test("a rumor goes around a broken link, where an ordinary message is lost", () => {
-  const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
+  const story = new Story({ defaultShards: 1, peerVersion: 12 });
   const [plain, rumor] = [listening(story, "plain"), listening(story, "rumor")];
   cutLink(story.cluster);
   for (const recorder of [plain, rumor, plain, rumor]) recorder.publish("n1");
@@ -30,7 +29,7 @@ test("a rumor goes around a broken link, where an ordinary message is lost", () 
 });
 
 test("a message that is too large for a rumor is sent directly, and overtakes none", () => {
-  const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
+  const story = new Story({ defaultShards: 1, peerVersion: 12 });
   const recorder = listening(story, "rumor");
   const large = "x".repeat(500_000);
   recorder.publish("n1");
@@ -43,7 +42,7 @@ test("a message that is too large for a rumor is sent directly, and overtakes no
 test.each(seeds(extent({ gate: 1, soak: 10 })))(
   "seed %i: nine nodes hear each message once and in its node's order, while frames are lost and a node crashes",
   (seed) => {
-    const story = new Story({ seed, nodes: 9, defaultShards: 1, peerVersion: PEER_VERSION });
+    const story = new Story({ seed, nodes: 9, defaultShards: 1, peerVersion: 12 });
     const [plain, rumor] = [listening(story, "plain"), listening(story, "rumor")];
     const { network } = story.cluster;
     network.setFaults({ dropProbability: 0.05, duplicateProbability: 0.05, reorderProbability: 0.1 });

@@ -1,14 +1,13 @@
 /** Publishers and subscribers at a node that is lost or cut off. */
 import { describe, expect, test } from "vitest";
-import { Failure } from "../../../core/reply.ts";
-import { PEER_VERSION } from "../../../core/world.ts";
-import { Story } from "../../../sim/stories.testkit.ts";
-import { partitions } from "../../../sim/world/network-faults.ts";
-import { bytes, Recorder } from "./channels.testkit.ts";
-import type { Guarantee } from "./guarantees.ts";
+import { Failure } from "../../../../core/reply.ts";
+import { Story } from "../../../../sim/stories.testkit.ts";
+import { partitions } from "../../../../sim/world/network-faults.ts";
+import { bytes, Recorder } from "../channels.testkit.ts";
+import type { Guarantee } from "../guarantees.ts";
 
 function listening(guarantee: Guarantee, nodes = 3) {
-  const story = new Story({ nodes, peerVersion: PEER_VERSION, defaultShards: 1 });
+  const story = new Story({ nodes, peerVersion: 12, defaultShards: 1 });
   const recorder = new Recorder(story, guarantee);
   for (const { name } of story.cluster.hosts) recorder.listen(name);
   story.pass(1000);

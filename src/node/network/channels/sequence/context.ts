@@ -1,0 +1,43 @@
+/** What the sequence gets from its node, and the limits that its parts share. */
+import type { NodeId } from "../../../../core/ids.ts";
+import type { Millis } from "../../../../core/replication/machine.ts";
+import type { Clock } from "../../../../core/world.ts";
+import type { Position } from "../../../../protocols/broadcast/index.ts";
+import type { Message } from "./messages.ts";
+
+/** This node's subscribers. */
+export interface Audience {
+  deliver(channel: Uint8Array, message: Uint8Array, position: Position): void;
+  /** Calls back once they have all earlier messages. */
+  after(done: () => void): void;
+  /** They miss messages at this point: so many, as far as is known. */
+  miss(count: number): void;
+  isEmpty(): boolean;
+}
+
+export interface SequenceContext {
+  readonly self: NodeId;
+  readonly incarnation: number;
+  readonly clock: Clock;
+  /** For how long a caller waits while nothing moves. */
+  readonly timeout: Millis;
+  readonly audience: Audience;
+  /** The term of the system group, and its leader if that is known. */
+  leadership(): { readonly term: number; readonly leader: NodeId | null };
+  voters(): readonly NodeId[];
+  isMember(node: NodeId): boolean;
+  isUp(node: NodeId): boolean;
+  isCutOff(): boolean;
+  roundTrip(): Millis;
+  /** May be lost. */
+  send(to: NodeId, message: Message): void;
+}
+
+/** Waiting is counted in ticks, so that a pause of this process is not taken for the silence of others. */
+export const TICK_MS = 200;
+
+/** Bytes under way on one link. More would delay the heartbeats that share it. */
+export const WINDOW_BYTES = 1 << 20;
+
+/** The rate of the slowest link that is not taken for a dead one, in bytes a millisecond. */
+export const SLOWEST_LINK = 1000;

@@ -1,0 +1,196 @@
+/** Numbers the batches of all nodes during one term, and sends them on at a pace that subscribers can follow. */
+import type { NodeId } from "../../../../core/ids.ts";
+import { type SequenceContext, SLOWEST_LINK, TICK_MS, WINDOW_BYTES } from "./context.ts";
+import type { SequenceCopy } from "./copy.ts";
+import { type Entry, type Message, OPENING, type Standing } from "./messages.ts";
+import { NO_PARTS } from "./parts.ts";
+
+/** Publishers wait while the subscribers of a node are so far behind. */
+const MAX_LAG_BYTES = 8 << 20;
+/** Nobody waits for a node that has been silent for so long. */
+const PATIENCE_MS = 1000;
+
+interface Follower {
+  readonly node: NodeId;
+  readonly round: number;
+  sent: number;
+  /** The commit that it was told. */
+  commit: number;
+  /** It has not acknowledged anything in this round, or since its connection broke. */
+  isInDoubt: boolean;
+  match: number;
+  heard: number;
+  listens: boolean;
+  silentTicks: number;
+}
+
+export class Sequencer {
+  readonly #context: SequenceContext;
+  readonly #copy: SequenceCopy;
+  readonly #term: number;
+  readonly #opening: number;
+  readonly #followers = new Map<NodeId, Follower>();
+  /** The last batch that was taken from each node. */
+  readonly #taken = new Map<NodeId, { readonly life: number; readonly number: number }>();
+  /** Batches that wait for a slow node. Each node's window bounds its share. */
+  readonly #waiting: Entry[] = [];
+  #rounds = 0;
+  #isAdvancing = false;
+
+  /** `isWhole`: the copy surely has all that was ever committed. */
+  constructor(context: SequenceContext, copy: SequenceCopy, term: number, isWhole: boolean) {
+    this.#context = context;
+    this.#copy = copy;
+    this.#term = term;
+    const brokenAt = Math.max(Math.floor(context.clock.wall()), copy.summary.unbrokenSince + 1);
+    copy.open({ term, origin: OPENING, life: 0, number: isWhole ? 0 : brokenAt, body: NO_PARTS });
+    this.#opening = copy.tail.last;
+  }
+
+  get followers(): readonly NodeId[] {
+    return [...this.#followers.keys()];
+  }
+
+  /** A majority has all that is numbered, and publishers wait only for slow subscribers. */
+  get isFull(): boolean {
+    return this.#waiting.length > 0 && this.#copy.commit === this.#copy.tail.last;
+  }
+
+  onStanding(node: NodeId, round: number, standing: Standing): void {
+    const known = this.#followers.get(node);
+    if (known === undefined || round === known.round) this.#start(node, standing);
+    // Its request may have crossed the answer. If not, it rejects this page.
+    else if (round === 0) this.#send(known, known.sent);
+    this.advance();
+  }
+
+  onAck(node: NodeId, { round, match, heard, listens }: Message<"ack">): void {
+    const follower = this.#followers.get(node);
+    if (follower?.round !== round) return;
+    follower.match = Math.min(match, follower.sent);
+    follower.heard = Math.min(heard, follower.sent);
+    follower.listens = listens;
+    follower.isInDoubt = false;
+    follower.silentTicks = 0;
+    this.advance();
+  }
+
+  onSubmit(origin: NodeId, { round, after, life, number, body }: Message<"submit">): void {
+    const term = this.#term;
+    const last = this.#taken.get(origin);
+    const taken = last?.life === life ? last.number : 0;
+    if (after > taken) this.#context.send(origin, { type: "again", term, round });
+    else if (number > taken) {
+      this.#taken.set(origin, { life, number });
+      this.#waiting.push({ term, origin, life, number, body });
+      this.advance();
+    }
+  }
+
+  onPeerDown(peer: NodeId): void {
+    const follower = this.#followers.get(peer);
+    if (follower !== undefined) follower.isInDoubt = true;
+    this.advance();
+  }
+
+  tick(): void {
+    const { self, voters, isMember, isUp, send } = this.#context;
+    // A voter without the tail would make the next sequencer doubt that it has everything.
+    for (const node of voters())
+      if (node !== self && !this.#followers.has(node)) send(node, { type: "invite", term: this.#term });
+    for (const follower of this.#followers.values()) {
+      const { node, sent, heard, isInDoubt } = follower;
+      if (!isMember(node)) this.#followers.delete(node);
+      // The last page or its acknowledgement may be lost.
+      const isSilent = (isInDoubt || heard < sent) && follower.silentTicks++ > 0;
+      if ((isSilent || this.isFull) && isUp(node)) this.#send(follower, sent);
+    }
+    this.advance();
+  }
+
+  /** Numbers, sends, commits and forgets what it can. */
+  advance(): void {
+    // Delivering calls back.
+    if (this.#isAdvancing) return;
+    this.#isAdvancing = true;
+    const copy = this.#copy;
+    const followers = [...this.#followers.values()];
+    const awaited = followers.filter((follower) => this.#isAwaited(follower));
+    const slowest = Math.min(...awaited.map(({ heard }) => heard));
+    const voters = this.#context.voters();
+    for (;;) {
+      this.#commit(voters);
+      if (this.#waiting.length === 0 || copy.tail.bytes(Math.min(slowest, copy.heard)) >= MAX_LAG_BYTES)
+        break;
+      copy.add(this.#waiting.shift()!);
+    }
+    for (const follower of followers) this.#feed(follower);
+    copy.tail.trim(Math.min(slowest, copy.commit), this.#context.clock.now());
+    this.#isAdvancing = false;
+  }
+
+  #isAwaited({ node, listens, silentTicks, match, sent }: Follower): boolean {
+    const { isUp, roundTrip } = this.#context;
+    // A single large message is acknowledged only when all of it has arrived.
+    const transfer = Math.max(0, this.#copy.tail.bytes(match, sent) - 2 * WINDOW_BYTES) / SLOWEST_LINK;
+    return listens && isUp(node) && silentTicks * TICK_MS < PATIENCE_MS + roundTrip() + transfer;
+  }
+
+  #commit(voters: readonly NodeId[]): void {
+    const { self } = this.#context;
+    const matches = voters.map((node) =>
+      node === self ? this.#copy.tail.last : (this.#followers.get(node)?.match ?? 0),
+    );
+    const index = matches.sort((a, b) => b - a)[Math.floor(voters.length / 2)]!;
+    // As in Raft, a majority for an entry of an earlier term does not keep it from being replaced.
+    if (index >= this.#opening) this.#copy.commitUpTo(index);
+  }
+
+  /** Null: what the node needs next is forgotten. */
+  #start(node: NodeId, standing: Standing | null): void {
+    const copy = this.#copy;
+    const goesOn = standing !== null && copy.continues(standing);
+    const sent = goesOn ? standing.commit : copy.commit;
+    const follower: Follower = {
+      node,
+      round: ++this.#rounds,
+      sent,
+      commit: 0,
+      isInDoubt: true,
+      match: sent,
+      heard: sent,
+      listens: goesOn,
+      silentTicks: 0,
+    };
+    this.#followers.set(node, follower);
+    if (!goesOn) this.#context.send(node, copy.reset(this.#term));
+    this.#send(follower, sent);
+  }
+
+  #feed(follower: Follower): void {
+    const { tail, commit } = this.#copy;
+    if (follower.isInDoubt) return;
+    if (tail.termAt(follower.match) === undefined) return this.#start(follower.node, null);
+    // A node holds what its subscribers have not had, which must not be more than a tail.
+    if (tail.termAt(follower.heard) === undefined) return;
+    while (follower.sent < tail.last && tail.bytes(follower.match, follower.sent) < WINDOW_BYTES)
+      this.#send(follower, tail.last);
+    if (follower.commit < Math.min(commit, follower.sent)) this.#send(follower, follower.sent);
+  }
+
+  /** Sends the next page, which ends at `last` at the latest, and may be empty. */
+  #send(follower: Follower, last: number): void {
+    const { self, send } = this.#context;
+    const { node, round, sent } = follower;
+    const copy = this.#copy;
+    if (copy.tail.termAt(sent) === undefined) return this.#start(node, null);
+    const page = copy.page(this.#term, round, sent, last);
+    follower.sent += page.entries.length;
+    // Where two are a majority, an entry is committed as it arrives, which saves its publisher a round trip.
+    const voters = this.#context.voters();
+    const decides = voters.length <= 3 && voters.includes(self) && voters.includes(node);
+    follower.commit =
+      decides && follower.sent >= this.#opening ? follower.sent : Math.min(copy.commit, follower.sent);
+    send(node, { ...page, commit: follower.commit, isFull: this.isFull });
+  }
+}
