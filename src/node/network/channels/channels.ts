@@ -27,7 +27,7 @@ import type { ChannelsContext, ChannelsProcess } from "./context.ts";
 import { FanOut } from "./fan-out.ts";
 import { ALL_GUARANTEES, GUARANTEES, guaranteeOf, isBestEffort, MISSED, optionsOf } from "./guarantees.ts";
 import { decodeMessage, encodeMessage } from "./sequence/messages.ts";
-import { Sequence } from "./sequence/sequence.ts";
+import { ChannelSequence } from "./sequence/sequence.ts";
 import { Subscriptions } from "./subscriptions.ts";
 
 /** The codes of frames, beside those of the broadcast groups. */
@@ -46,7 +46,7 @@ const NO_IDENTITY = failureReply("unreachable", "This node does not know yet who
 
 export class Channels implements ChannelsApi {
   /** Null until the node has its identity. */
-  sequence: Sequence | null = null;
+  sequence: ChannelSequence | null = null;
   readonly #context: ChannelsContext;
   readonly #subscriptions = new Subscriptions();
   readonly #fanOut: FanOut;
@@ -84,7 +84,7 @@ export class Channels implements ChannelsApi {
     };
     const context = { ...this.#context, ...process };
     this.#groups = new BroadcastGroups(context, { deliver, miss: (kind, count) => this.#miss(kind, count) });
-    this.sequence = new Sequence({
+    this.sequence = new ChannelSequence({
       ...context,
       timeout: context.joinTimeout,
       audience: {

@@ -41,7 +41,7 @@ const MAX_TIMEOUTS = 12;
 /** For so long after a node is asked to join, it counts as one with subscribers. */
 const EXPECTING_TICKS = 10;
 
-export class Sequence {
+export class ChannelSequence {
   readonly #context: SequenceContext;
   readonly #copy: SequenceCopy;
   readonly #submissions: Submissions;
