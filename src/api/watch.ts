@@ -43,7 +43,10 @@ export interface WatchOptions {
   readonly from?: number;
   /** Only keys with this prefix, in internal form. A flush matches every prefix. */
   readonly prefix?: Uint8Array;
-  /** Include the cause of each change, and report a key once for each command that changed it. */
+  /**
+   * Include the cause of each change in place of its value, and report a key once for each command that changed
+   * it. At a node with a replica, such a watch also outlasts bursts and pauses that exceed the shard's history.
+   */
   readonly causes?: boolean;
   /** Report which blocking pops the shard has called. */
   readonly calls?: boolean;

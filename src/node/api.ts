@@ -245,6 +245,8 @@ export interface Channels {
   unsubscribePattern(pattern: Uint8Array, listener: ChannelListener): void;
   /** Delivers a message to this node's subscribers only. */
   tellHere(channel: Uint8Array, message: Uint8Array): void;
+  /** Calls back, possibly in this turn, once this node's subscribers have been handed all earlier messages. */
+  whenToldHere(done: () => void): void;
   /** Notifies local subscribers that may match this channel prefix that messages of this kind were missed. */
   interruptHere(prefix: string, kind: string): void;
   /**

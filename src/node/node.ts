@@ -128,7 +128,7 @@ export class Node implements KvorumNode {
     this.#requests = new Requests(world, options, this.#state, (...part) =>
       this.#prefixes.retryPart(...part),
     );
-    this.catalog = new NodeCatalogReader({
+    const catalog = new NodeCatalogReader({
       inquiries: this.inquiries,
       clock: world.clock,
       maxWaiting: options.limits.maxInFlight,
@@ -140,6 +140,7 @@ export class Node implements KvorumNode {
         else running.administration.readCatalog(done);
       },
     });
+    this.catalog = catalog;
     this.#watches = openWatches(world, options, this.#state, this.#requests, this.catalog);
     const { clock, random, log: logger } = world;
     this.#blocked = new BlockedCalls(this, clock, () => random.next());
@@ -170,6 +171,7 @@ export class Node implements KvorumNode {
       requests: this.#requests,
       prefixes: this.#prefixes,
       watches: this.#watches,
+      onCatalogChange: () => catalog.noteChange(),
       channels: this.channels,
       relay: this.relay,
       lost: this.lost,

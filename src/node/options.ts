@@ -118,7 +118,7 @@ export interface NodeLimits {
   readonly watchHistoryBytes: number;
   /** The maximum number of changes in that history. */
   readonly watchHistoryChanges: number;
-  /** Memory of all shards' changes: with many replicas here, each remembers less. */
+  /** Memory of all shards' changes: with many replicas here, each remembers less. Also that of their backlogs. */
   readonly watchTotalBytes: number;
   /** Shards of which this node holds a replica; a keyspace that would bring more is refused. */
   readonly maxShards: number;

@@ -243,6 +243,11 @@ export async function startServer(
     const shared = new Shared(node, log, respOptions(options, budget), memoryShare(options, 16));
     undo.push(async () => shared.hashSnapshots.close());
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
+    if (ports.resp === null) {
+      // Typed and HTTP clients subscribe to notifications too, and no endpoint's sweep renews their watches.
+      const sweep = setInterval(() => shared.notifications.follow(), 1000);
+      opened.push(async () => clearInterval(sweep));
+    }
     resp = ports.resp === null ? null : await openResp({ ...behind, shared }, options, ports.resp);
     if (resp !== null) opened.push(() => new Promise((done) => resp.close(done)));
     const cluster =

@@ -59,6 +59,7 @@ export class FakeWatches {
       scheduler.after(3, () => done(reply));
     };
     return new Watches({
+      backlogBytes: 0,
       clock: {
         now: () => scheduler.now(),
         wall: () => scheduler.now(),

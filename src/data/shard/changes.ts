@@ -39,10 +39,10 @@ export const changesCommand: CommandSpec = readCommand({
     const grown = shard.ownership?.hasGrown === true ? [[GROWN]] : [];
     if (after < 0) return [history.start, history.revision, [], ...moves, ...grown];
     // Events before the start may be lost; the caller detects that from the returned start.
-    const start = history.startFor(Number(after));
+    const causes = args.length > 2;
+    const start = history.startFor(Number(after), causes);
     if (after < start) return [start, after, []];
     if (after > history.revision) return [start, history.revision, []];
-    const causes = args.length > 2;
     const { events, upTo } = history.after(Number(after), binaryString(args[1]!), CHANGES_PAGE_BYTES, causes);
     const crossings = history
       .crossings(Number(after), upTo)

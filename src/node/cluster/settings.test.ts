@@ -34,7 +34,7 @@ test("all reachable nodes act on a setting before it is acknowledged", () => {
   const story = new Growth({});
   const seen = new Map<string, unknown>();
   for (const { name, node } of story.cluster.hosts)
-    node!.catalog.onSettings(() => void seen.set(name, node!.catalog.settings()["limits.maxShards"]));
+    node!.catalog.onChange(() => void seen.set(name, node!.catalog.settings()["limits.maxShards"]));
   set(story, "limits.maxShards", 2);
   expect([...seen.values()]).toEqual([2, 2, 2]);
   expect(() => story.createKeyspace({ name: "a", shards: 2 })).toThrow("its limit is 2");

@@ -419,6 +419,7 @@ export class Lifecycle {
       const { catalog } = this.#state.table;
       this.#announcer.noteUsers();
       running.follow(catalog);
+      this.#parts.onCatalogChange();
     });
   }
 

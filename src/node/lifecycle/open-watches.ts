@@ -24,6 +24,7 @@ export function openWatches(
   return new Watches({
     clock: world.clock,
     limit: options.limits.maxWatches,
+    backlogBytes: options.limits.watchTotalBytes,
     refuses: () => refusesWatches(state),
     exists: (group) => !state.catalogCurrent || state.table.group(group) !== undefined,
     confirmMissing: (group, done) => catalog.confirmMissing(group, done),
@@ -31,7 +32,7 @@ export function openWatches(
     handedOver: (group, prefix) => handedOver(state, group, prefix),
     isClosed: (group, prefix) => state.table.closed?.wholeOf(group, prefix) !== undefined,
     reshardedTo: (group) => reshardedTo(state, group),
-    history: (group) => historyOf(state, group),
+    history: (group, mayBeNew = false) => historyOf(state, group, mayBeNew),
     cutOff: (group) =>
       (state.table.isExternal(group)
         ? state.running?.external.cutOff()
@@ -79,9 +80,10 @@ function handedOver(
 }
 
 /** Null unless a working replica here has state and keeps up. The watch then polls another node. */
-function historyOf(state: Readonly<NodeState>, group: GroupId): History | null {
+function historyOf(state: Readonly<NodeState>, group: GroupId, mayBeNew: boolean): History | null {
   if (state.table.isExternal(group)) return state.running?.external.history(group) ?? null;
   const replica = state.running?.replicas.get(group);
-  if (replica?.kind !== "ordered" || replica.failure !== null || replica.appliedIndex === 0) return null;
+  if (replica?.kind !== "ordered" || replica.failure !== null) return null;
+  if (replica.appliedIndex === 0 && !mayBeNew) return null;
   return replica.getsChanges ? (shardStateOf(replica)?.history ?? null) : null;
 }

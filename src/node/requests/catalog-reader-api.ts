@@ -9,8 +9,11 @@ export interface CatalogReader {
   catchUp(done: (refusal: Failure | null) => void): void;
   /** What is set for the whole cluster, by the catalog that this node has. */
   settings(): Partial<Settings>;
-  /** Calls back before a change of a setting is acknowledged. A node that is unreachable then is not called. */
-  onSettings(listener: () => void): void;
+  /**
+   * Calls back soon after this node's catalog has changed. For a setting, that is before the change is
+   * acknowledged, unless the node is unreachable then.
+   */
+  onChange(listener: () => void): void;
   /** Whether no key leads to the group, by the catalog that this node has. */
   lacks(group: GroupId): boolean;
   /** For a group that the caller has not found. Without a refusal, it surely does not exist. */

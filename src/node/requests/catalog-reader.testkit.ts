@@ -6,7 +6,7 @@ export const currentCatalog = (): CatalogReader => ({
   confirmMissing: (_group, done) => done(null),
   refuseFlush: () => null,
   settings: () => ({}),
-  onSettings: () => undefined,
+  onChange: () => undefined,
   lacks: () => false,
   pinnedScriptHomes: () => [],
   ownerOf: () => "",

@@ -41,13 +41,13 @@ export class NodeCatalogReader implements CatalogReader {
   readonly #host: ReaderHost;
   /** They share the next read: the one under way may have begun before the change that they ask about. */
   readonly #waiting: Done[] = [];
-  readonly #settingListeners: (() => void)[] = [];
+  readonly #listeners: (() => void)[] = [];
   #isReading = false;
 
   constructor(host: ReaderHost) {
     this.#host = host;
     host.inquiries.serve(SETTINGS_TOPIC, () => {
-      for (const listener of this.#settingListeners) listener();
+      this.noteChange();
       return host.table().catalog.version;
     });
   }
@@ -56,8 +56,12 @@ export class NodeCatalogReader implements CatalogReader {
     return this.#host.table().catalog.settings ?? {};
   }
 
-  onSettings(listener: () => void): void {
-    this.#settingListeners.push(listener);
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  noteChange(): void {
+    for (const listener of this.#listeners) listener();
   }
 
   catchUp(done: Done): void {

@@ -1,7 +1,7 @@
 /**
  * The watches on shards at this node. A watcher is only a position in a shard's history. Nothing is buffered
  * for it, so a slow one costs nothing, and a paused one falls behind until its position is compacted away
- * (`compacted`).
+ * (`compacted`). Only a watcher of causes has a backlog, from the moment it has caught up with a local replica.
  *
  * The history is the local replica's. If there is none, or it no longer reaches back (a restart empties it),
  * the leader or another replica is polled, so a watch also continues while replicas move.
@@ -24,10 +24,13 @@ import { CHANGES_PAGE_BYTES, changesOf, type ChangesPage } from "../../data/shar
 import { commandById } from "../../data/shard/command-table.ts";
 import type { CatalogReader } from "../api.ts";
 import { CATALOG_BEHIND } from "./catalog-reader.ts";
+import { type Room, WatchBacklog } from "./watch-backlog.ts";
 
 export interface WatchesHost {
   readonly clock: Clock;
   readonly limit: number;
+  /** Memory for the backlogs of all watchers of causes. */
+  readonly backlogBytes: number;
   /** Why watches are refused now, or null. */
   refuses(): WatchRefusal | null;
   /** False: the group is not (or no longer) in the catalog. */
@@ -42,8 +45,8 @@ export interface WatchesHost {
   isClosed?(group: GroupId, prefix: string): boolean;
   /** The shards of the group's keyspace, retired ones included; 0 if watchers need not know of resharding. */
   reshardedTo?(group: GroupId): number;
-  /** The history of a working local replica that has state. */
-  history(group: GroupId): History | null;
+  /** The history of a working local replica that has state, or `mayBeNew`, has applied nothing yet. */
+  history(group: GroupId, mayBeNew?: boolean): History | null;
   /** Why the replica here may not hear of changes; null also where there is none. */
   cutOff(group: GroupId): string | null;
   /** `.changes` without events, linearizable. */
@@ -77,6 +80,7 @@ interface Watcher {
   readonly listener: WatchListener;
   /** All events up to this revision were delivered; null until the start is known. */
   at: number | null;
+  backlog: WatchBacklog | null;
   started: boolean;
   paused: boolean;
   /** Its events wait for the end of a restore. */
@@ -96,6 +100,7 @@ export class Watches {
   readonly #host: WatchesHost;
   readonly #watchers = new Map<GroupId, Set<Watcher>>();
   #count = 0;
+  readonly #room: Room;
   readonly #due = new Set<Watcher>();
   readonly #toAsk = new Set<Watcher>();
   /** When a watch of the group last ended because the replica here was cut off. */
@@ -106,6 +111,7 @@ export class Watches {
 
   constructor(host: WatchesHost) {
     this.#host = host;
+    this.#room = { bytes: host.backlogBytes };
   }
 
   get count(): number {
@@ -122,6 +128,7 @@ export class Watches {
       shards: options.shards ?? Infinity,
       listener,
       at: options.from ?? null,
+      backlog: null,
       started: false,
       paused: false,
       held: false,
@@ -201,16 +208,19 @@ export class Watches {
       const isReplaced = gone && this.#host.isReplaced?.(group) === true;
       const here = this.#host.history(group);
       // Without a usable replica here, all that counts is whether others answer.
-      const cutOff = here === null ? null : this.#host.cutOff(group);
-      if (cutOff === null) this.#cutOffAt.delete(group);
+      const cutOffHere = here === null ? null : this.#host.cutOff(group);
+      if (cutOffHere === null) this.#cutOffAt.delete(group);
       for (const watcher of watchers) {
+        // A backlog may depend on a replica that is still new.
+        const cutOff = here === null && watcher.backlog !== null ? this.#host.cutOff(group) : cutOffHere;
         const left = this.#host.handedOver?.(group, watcher.prefix) ?? null;
         if (isReplaced) this.#end(watcher, "contradiction", MERGES_NOW, null);
         else if (left !== null) this.#end(watcher, left.error, left.detail, watcher.at);
         else if (gone) this.#endIfMissing(watcher);
         else if (this.#lacksShards(watcher)) this.#endAsResharded(watcher);
         else if (this.#isSilentTooLong(watcher, cutOff)) this.#endAsCutOff(watcher, cutOff, now);
-        else if (watcher.held) this.#schedule(watcher);
+        else if (watcher.held || (watcher.causes && watcher.backlog?.history !== here))
+          this.#schedule(watcher);
         else if (here === null || !watcher.started || watcher.unanswered || isForgotten(here, watcher))
           this.#schedule(watcher);
       }
@@ -253,23 +263,58 @@ export class Watches {
   #deliver(watcher: Watcher): void {
     if (!this.#isWatching(watcher)) return;
     if (watcher.started && this.#holds(watcher)) return;
-    const history = this.#host.history(watcher.group);
+    // A backlog must be there before the first write of a new shard.
+    const history = this.#host.history(watcher.group, watcher.causes && watcher.at === 0);
+    if (watcher.backlog !== null && this.#deliverBacklog(watcher, watcher.backlog, history)) return;
     if (history === null || isForgotten(history, watcher)) {
       this.#ask(watcher);
       return;
     }
-    // The latest revision of a replica that is cut off may be long outdated.
-    if (!watcher.started && this.#host.cutOff(watcher.group) !== null) return;
+    if (this.#mayTell(watcher)) this.#deliverHistory(watcher, history);
+    const hasCaughtUp =
+      watcher.at === history.revision || (watcher.ahead === "confirmed" && watcher.at! > history.revision);
+    if (watcher.causes && hasCaughtUp && this.#isWatching(watcher))
+      watcher.backlog = new WatchBacklog(history, watcher.prefix, this.#room);
+  }
+
+  /** The latest revision of a replica that is cut off may be long outdated, so no watch starts there. */
+  #mayTell({ started, group }: Watcher): boolean {
+    return started || this.#host.cutOff(group) === null;
+  }
+
+  #deliverHistory(watcher: Watcher, history: History): void {
     watcher.at ??= history.revision;
     if (!this.#isPlausible(watcher, history.revision)) return;
     watcher.unanswered = false;
     for (let more = true; more && !watcher.paused && this.#isWatching(watcher);) {
-      const { at } = watcher;
-      const { events, upTo } = history.after(at, watcher.prefix, CHANGES_PAGE_BYTES, watcher.causes);
-      const page = { start: history.start, events, upTo, crossings: history.crossings(at, upTo) };
-      this.#tell(watcher, page, watcher.calls ? history.calls(at, upTo) : undefined);
-      more = watcher.at > at;
+      const page = history.after(watcher.at, watcher.prefix, CHANGES_PAGE_BYTES, watcher.causes);
+      more = this.#tellLocal(watcher, history, history.start, page);
     }
+  }
+
+  /** False: the backlog has ended, so the watcher goes on with a history. `current` is that of the replica here. */
+  #deliverBacklog(watcher: Watcher, backlog: WatchBacklog, current: History | null): boolean {
+    watcher.unanswered = false;
+    for (let more = this.#mayTell(watcher); more && !backlog.isClosed && !watcher.paused;)
+      more = this.#tellLocal(watcher, backlog.history, 0, backlog.after(watcher.at!, CHANGES_PAGE_BYTES));
+    if (watcher.paused || !this.#isWatching(watcher)) return true;
+    if (!backlog.isClosed && backlog.history === current) return true;
+    backlog.close();
+    watcher.backlog = null;
+    return false;
+  }
+
+  /** Whether the watcher has advanced. */
+  #tellLocal(
+    watcher: Watcher,
+    history: History,
+    start: number,
+    { events, upTo }: Pick<ChangesPage, "events" | "upTo">,
+  ): boolean {
+    const at = watcher.at!;
+    const page = { start, events, upTo, crossings: history.crossings(at, upTo) };
+    this.#tell(watcher, page, watcher.calls ? history.calls(at, upTo) : undefined);
+    return watcher.at! > at;
   }
 
   #holds(watcher: Watcher): boolean {
@@ -317,8 +362,9 @@ export class Watches {
       if (page instanceof Failure) return;
       watcher.unanswered = false;
       watcher.silentTicks = 0;
-      // Drop the page if the watcher has paused or moved meanwhile. It asks again from its position.
-      if (watcher.paused || watcher.at !== at || !this.#isWatching(watcher)) return;
+      // Drop the page if the watcher has paused, moved or got a backlog meanwhile. It goes on from its position.
+      if (watcher.paused || watcher.at !== at || watcher.backlog !== null || !this.#isWatching(watcher))
+        return;
       if (ahead === "unconfirmed") this.#onPresent(watcher, page.upTo);
       else this.#onPage(watcher, page);
     };
@@ -386,6 +432,7 @@ export class Watches {
     const watchers = this.#watchers.get(watcher.group);
     if (watchers?.delete(watcher) !== true) return;
     this.#count--;
+    watcher.backlog?.close();
     this.#due.delete(watcher);
     this.#toAsk.delete(watcher);
     if (watchers.size === 0) this.#watchers.delete(watcher.group);
@@ -393,7 +440,8 @@ export class Watches {
 }
 
 /** Whether the local replica has dropped the watcher's next events; another replica may still have them. */
-const isForgotten = (history: History, { at }: Watcher): boolean => at !== null && at < history.startFor(at);
+const isForgotten = (history: History, { at, causes }: Watcher): boolean =>
+  at !== null && at < history.startFor(at, causes);
 
 function toWatchEvent({ revision, changes }: ChangeEvent): WatchEvent {
   return {

@@ -26,6 +26,7 @@ export interface NodeParts {
   readonly requests: Requests;
   readonly prefixes: PrefixRouting;
   readonly watches: Watches;
+  readonly onCatalogChange: () => void;
   readonly channels: Channels;
   readonly relay: CallRelay;
   readonly lost: LostFiles;

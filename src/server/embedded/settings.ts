@@ -246,8 +246,8 @@ export interface NodeSettings {
     /** Memory for the latest changes of one shard, from which a watch can resume. Default: 4194304. */
     readonly watchHistoryBytes?: Size;
     /**
-     * The same for all shards of the node together: with many shards, each remembers less. Default:
-     * 134217728.
+     * The same for all shards of the node together: with many shards, each remembers less. Keyspace
+     * notifications that wait for their turn may take as much again. Default: 134217728.
      */
     readonly watchTotalBytes?: Size;
     /** Changes of one shard that are remembered at most. Default: 10000. */

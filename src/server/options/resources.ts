@@ -111,7 +111,7 @@ export const limits = z.strictObject({
   watchTotalBytes: byteCount(
     DEFAULT_NODE_LIMITS.watchTotalBytes,
     1 * MIB,
-    "The same for all shards of the node together: with many shards, each remembers less.",
+    "The same for all shards of the node together: with many shards, each remembers less. Keyspace notifications that wait for their turn may take as much again.",
   ),
   watchHistoryChanges: count(
     DEFAULT_NODE_LIMITS.watchHistoryChanges,

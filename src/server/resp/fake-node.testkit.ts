@@ -117,6 +117,7 @@ export class FakeNode implements KvorumNode {
     this.watches = new Watches({
       clock: new NodeClock(),
       limit: maxWatches,
+      backlogBytes: 64 * 1024 * 1024,
       refuses: () => null,
       exists: (group) => this.#shards.has(group),
       history: (group) => this.#shards.get(group)?.machine.history ?? null,

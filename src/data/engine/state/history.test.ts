@@ -257,3 +257,30 @@ test("watchers at different revisions each get all later events, in whatever ord
       expect(history.after(revision - lag, "", 1e6).events).toHaveLength(lag);
   }
 });
+
+test("a tap gets the changes before a flush, which the history admits to lack", () => {
+  const history = new History();
+  const told: (string[] | undefined)[] = [];
+  history.tap((event) => told.push(event?.changes.map(({ kind }) => kind)));
+  history.noteRemoval("a", "delete");
+  history.noteFlush();
+  history.noteRemoval("b", "expire");
+  history.commit(1);
+  expect(told).toEqual([["delete", "flush", "expire"]]);
+  expect([history.startFor(0), history.startFor(0, true)]).toEqual([0, 1]);
+});
+
+test.each([
+  ["more keys than fit", "abc"],
+  ["one key too often", "aaa"],
+])("a tap that comes during an operation that has changed %s is told of the loss", (_, keys) => {
+  const history = new History({ bytes: 4096, changes: 2 });
+  for (const key of keys) {
+    history.command = 1;
+    history.noteRemoval(key, "delete");
+  }
+  const tap = vi.fn();
+  history.tap(tap);
+  history.commit(1);
+  expect([tap.mock.calls, history.startFor(0, true)]).toEqual([[[null]], 1]);
+});

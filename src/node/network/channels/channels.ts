@@ -217,7 +217,11 @@ export class Channels implements ChannelsApi {
   }
 
   tellHere(channel: Uint8Array, message: Uint8Array): void {
-    this.#fanOut.add(channel, message);
+    if (this.#subscriptions.receivers(binaryString(channel)) > 0) this.#fanOut.add(channel, message);
+  }
+
+  whenToldHere(done: () => void): void {
+    this.#fanOut.after(done);
   }
 
   interruptHere(prefix: string, kind: string): void {

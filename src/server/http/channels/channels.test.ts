@@ -43,6 +43,12 @@ test("messages over the rate limit are counted", async () => {
   ]);
 });
 
+test("a listener of notifications is told when some were missed", async () => {
+  const stream = await listen("channel=__keyevent@0__:set");
+  node.channels.interruptHere("__keyevent@0__:", "notification");
+  expect(await stream.text()).toContain("may have missed messages");
+});
+
 test("a listener that leaves is unsubscribed, and one without a name is refused", async () => {
   const stream = await listen("channel=c");
   expect(node.channels.describe().channels).toBe(1);

@@ -3,7 +3,7 @@ import type { ServerResponse } from "node:http";
 import { z } from "zod";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
 import type { ChannelListener, Channels } from "../../../node/api.ts";
-import { ALL_GUARANTEES, guaranteeOf } from "../../../node/network/channels/guarantees.ts";
+import { GUARANTEES, guaranteeOf } from "../../../node/network/channels/guarantees.ts";
 import { bytesOut, jsonOf } from "../data/inputs.ts";
 import { errorAnswer } from "../errors.ts";
 import { block, HEARTBEAT_MS, RETRY_MS } from "../event-stream.ts";
@@ -59,7 +59,8 @@ export class Listening implements ChannelListener {
 
   onInterrupted(guarantee: string): void {
     const { name, isPattern } = this.#subscription;
-    if (isPattern || guarantee === ALL_GUARANTEES || guaranteeOf(name) === guarantee)
+    const isOfOthers = guaranteeOf(name) !== guarantee && GUARANTEES.some((other) => other === guarantee);
+    if (isPattern || !isOfOthers)
       this.end("unreachable", "This node was cut off from the others, and may have missed messages.");
   }
 

@@ -2,26 +2,41 @@
  * Keyspace notifications: publishes key changes to this node's subscribers of `__keyspace@N__:KEY` and
  * `__keyevent@N__:EVENT`. While enabled, the node watches every shard, so it reports writes made through any
  * node, each once and in order per shard. While disabled, nothing is watched.
+ *
+ * A subscriber that stays connected has missed nothing. A running watch has no gaps, so changes are missed only
+ * before a watch starts or after it ends: `#onStart` and `#onEnd` interrupt the subscribers of its database.
  */
-import type { WatchedChange, WatchHandle } from "../../../api/watch.ts";
-import { reasonOfWatchEnd } from "../../../core/reasons.ts";
+import type { WatchHandle } from "../../../api/watch.ts";
+import type { ErrorCode } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import type { Logger } from "../../../core/world.ts";
-import type { KeyChange, KeyEventName } from "../../../data/engine/key-events.ts";
-import { findCommand } from "../../../data/shard/command-table.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { canonicalFlags } from "../../options/notification-flags.ts";
+import { Notifier } from "./notifier.ts";
+
+/** Notifications may take so long to begin once they are enabled, as a node without a replica has to ask one. */
+const ENABLING_MS = 1000;
+
+interface Followed {
+  readonly group: GroupId;
+  readonly database: number;
+  /** Null between two watches. */
+  handle: WatchHandle | null;
+  /** Everything up to this revision has been told. Null: the next watch begins at the present. */
+  from: number | null;
+  /** A watch that begins at the present after this time has skipped changes that were due. */
+  dueAt: number;
+  /** Its last watch has failed, and no other has started. */
+  isFailing: boolean;
+}
 
 export class Notifications {
   readonly #node: KvorumNode;
   readonly #log: Logger;
-  readonly #watched = new Map<GroupId, WatchHandle>();
-  /** Where each shard's interrupted watch resumes; null means at the next change. */
-  readonly #resume = new Map<GroupId, number | null>();
-  /** The shards that this node is cut off from. */
-  readonly #cutOff = new Set<GroupId>();
+  readonly #notifier: Notifier;
+  readonly #shards = new Map<GroupId, Followed>();
   /** This node's own flags, which the cluster's setting overrides. */
   #own = "";
   #flags = "";
@@ -30,11 +45,17 @@ export class Notifications {
    * beginning.
    */
   #isFollowing = false;
+  #hasStarted = false;
 
   constructor(node: KvorumNode, log: Logger) {
     this.#node = node;
     this.#log = log;
-    node.catalog.onSettings(() => this.follow());
+    this.#notifier = new Notifier(() => node.channels);
+    node.catalog.onChange(() => this.follow());
+    node.whenReady(() => {
+      this.follow();
+      this.#hasStarted = true;
+    });
   }
 
   get flags(): string {
@@ -47,111 +68,89 @@ export class Notifications {
     this.follow();
   }
 
-  /** Call periodically to pick up added and removed shards, and a setting of which this node was not told. */
+  /** Picks up the setting and the shards. Call it periodically too, to renew watches that have failed. */
   follow(): void {
+    const wasOn = isOn(this.#flags);
     this.#flags = this.flags;
-    const isOn = /[KE]/.test(this.#flags) && /[^KEmn]/.test(this.#flags);
-    /** With their databases. */
-    const groups = new Map<GroupId, number>();
-    if (isOn)
-      for (const { name, replication, shardList } of this.#node.keyspaces())
-        if (promisesOf(replication).ordered)
-          for (const { group } of shardList) groups.set(group, databaseOfKeyspace(name));
-    for (const [group, handle] of this.#watched) {
-      if (groups.has(group)) continue;
-      handle.close();
-      this.#watched.delete(group);
+    if (!isOn(this.#flags)) {
+      for (const { handle } of this.#shards.values()) handle?.close();
+      this.#shards.clear();
+      this.#isFollowing = false;
+      return;
     }
-    // A node that is starting lists no groups yet.
-    if (!isOn || groups.size > 0)
-      for (const group of this.#resume.keys()) if (!groups.has(group)) this.#resume.delete(group);
-    for (const group of this.#cutOff) if (!groups.has(group)) this.#cutOff.delete(group);
+    // A node that starts may learn of a setting that has long been in force.
+    const dueAt = !wasOn && this.#hasStarted ? this.#node.wall() + ENABLING_MS : -Infinity;
+    const from = this.#isFollowing ? 0 : null;
+    const listed = new Set<GroupId>();
+    for (const { name, replication, shardList } of this.#node.keyspaces()) {
+      // A node that is starting lists no keyspaces yet.
+      this.#isFollowing = true;
+      if (!promisesOf(replication).ordered) continue;
+      const database = databaseOfKeyspace(name);
+      for (const { group } of shardList) {
+        listed.add(group);
+        if (!this.#shards.has(group))
+          this.#shards.set(group, { group, database, handle: null, from, dueAt, isFailing: false });
+      }
+    }
+    const failing = new Set<number>();
+    for (const shard of this.#shards.values()) {
+      // The watch of a shard that is no longer listed may have more to tell, and ends by itself.
+      if (listed.has(shard.group)) shard.handle ??= this.#watch(shard);
+      else if (shard.handle === null && listed.size > 0) this.#abandon(shard);
+      if (shard.isFailing) failing.add(shard.database);
+    }
     // Reconnected subscribers are disconnected again only if another node can serve them better.
-    if (this.#cutOff.size > 0 && !this.#node.status().ready) this.#interrupt();
-    for (const [group, database] of groups) {
-      if (this.#watched.has(group)) continue;
-      const known = this.#resume.get(group);
-      this.#watch(group, database, known === undefined && this.#isFollowing ? 0 : (known ?? null));
-    }
-    this.#isFollowing = groups.size > 0;
+    if (failing.size > 0 && !this.#node.status().ready)
+      for (const database of failing) this.#notifier.interrupt(database);
   }
 
-  /** `from`: everything up to there has been told; null: begin with what comes next. */
-  #watch(group: GroupId, database: number, from: number | null): void {
-    const options = from === null ? { causes: true } : { causes: true, from };
-    const handle = this.#node.watch(group, options, {
-      onStart: () => void this.#cutOff.delete(group),
+  #watch(shard: Followed): WatchHandle {
+    const { group, database, from } = shard;
+    const handle = this.#node.watch(group, from === null ? { causes: true } : { causes: true, from }, {
+      onStart: (revision) => this.#onStart(shard, revision),
       onEvents: (events) => {
-        for (const { changes } of events) for (const event of eventsOf(changes)) this.#tell(database, event);
+        this.#notifier.tell(database, this.#flags, events);
+        if (!this.#notifier.isBusy) return;
+        handle.pause();
+        this.#notifier.after(() => handle.resume());
       },
-      onEnd: (error, detail, resumeFrom) => {
-        this.#watched.delete(group);
-        this.#resume.set(group, resumeFrom);
-        if (reasonOfWatchEnd(error, detail) === "cut-off" && !this.#cutOff.has(group)) {
-          this.#cutOff.add(group);
-          this.#interrupt();
-        }
-        if (error !== "compacted") return;
-        this.#log.warn(
-          { group, detail },
-          "keyspace notifications were dropped: changes arrive faster than they can be sent",
-        );
-        this.follow();
-      },
+      onEnd: (error, detail, resumeFrom) => this.#onEnd(shard, error, detail, resumeFrom),
     });
-    this.#watched.set(group, handle);
+    return handle;
   }
 
-  #interrupt(): void {
-    this.#node.channels.interruptHere("__key", "notification");
+  #onStart(shard: Followed, revision: number): void {
+    const hasSkipped = shard.from === null && revision > 0 && this.#node.wall() > shard.dueAt;
+    if (hasSkipped) this.#notifier.interrupt(shard.database);
+    shard.isFailing = false;
   }
 
-  #tell(database: number, { type, name, key }: KeyEvent): void {
-    if (!this.#flags.includes("A") && !this.#flags.includes(type)) return;
-    const { channels } = this.#node;
-    const event = Buffer.from(name);
-    if (this.#flags.includes("K"))
-      channels.tellHere(Buffer.concat([Buffer.from(`__keyspace@${database}__:`), key]), event);
-    if (this.#flags.includes("E"))
-      channels.tellHere(Buffer.concat([Buffer.from(`__keyevent@${database}__:`), event]), key);
-  }
-}
-
-interface KeyEvent {
-  /** The event class in `notify-keyspace-events`, such as `g` or `$`. */
-  readonly type: string;
-  readonly name: string;
-  readonly key: Uint8Array;
-}
-
-/**
- * Translates a shard's changes into Redis keyspace events.
- *
- * In the order of Redis.
- */
-function eventsOf(changes: readonly WatchedChange[]): readonly KeyEvent[] {
-  const events: KeyEvent[] = [];
-  const counts = new Map<string, number>();
-  for (const change of changes) {
-    // FLUSHALL has no events in Redis.
-    if (change.kind === "flush") continue;
-    const { kind, key, cause } = change;
-    if (kind === "expire") {
-      events.push({ type: "x", name: "expired", key });
-      continue;
+  #onEnd(shard: Followed, error: ErrorCode, detail: string, resumeFrom: number | null): void {
+    const { group, database } = shard;
+    shard.handle = null;
+    shard.dueAt = -Infinity;
+    if (error === "compacted") {
+      this.#log.warn(
+        { group, detail },
+        "keyspace notifications were missed: their subscribers are interrupted",
+      );
+      shard.from = null;
+      shard.handle = this.#watch(shard);
+    } else if (error === "unknown-keyspace") this.#abandon(shard);
+    else {
+      shard.from = resumeFrom;
+      // A node that closes ends all subscriptions itself, in good order.
+      if (!shard.isFailing && error !== "closing") this.#notifier.interrupt(database);
+      shard.isFailing = true;
     }
-    const command = cause?.command ?? "set";
-    const nth = counts.get(command) ?? 0;
-    counts.set(command, nth + 1);
-    for (const name of namesOf(command, { gone: kind === "delete", expires: cause?.expires === true, nth }))
-      events.push({ type: name[0]!, name: name.slice(2), key });
   }
-  return events;
+
+  /** The shard is gone, perhaps with last changes that had not reached this node. */
+  #abandon({ group, database }: Followed): void {
+    this.#shards.delete(group);
+    this.#notifier.interrupt(database);
+  }
 }
 
-function namesOf(command: string, change: KeyChange): readonly KeyEventName[] {
-  const event = findCommand(command)?.event;
-  if (typeof event === "function") return event(change);
-  if (change.gone) return ["g del"];
-  return event === undefined ? [] : [event];
-}
+const isOn = (flags: string): boolean => /[KE]/.test(flags) && /[^KEmn]/.test(flags);

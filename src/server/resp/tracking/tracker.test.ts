@@ -65,6 +65,16 @@ test.each([
   expect(await listener.call("PING")).toEqual(["pong", ""]);
 });
 
+test("changes that exceed the shard's history invalidate what was read", async () => {
+  const { running, untilWatched } = await served();
+  const [reader, writer] = await Promise.all([running.connect(), running.connect()]);
+  await reader.pipeline(["HELLO", 3], ["CLIENT", "TRACKING", "ON"]);
+  await untilWatched();
+  await reader.call("GET", "{k}0");
+  await writer.call("MSET", ...Array.from({ length: 10_001 }, (_, i) => [`{k}${i}`, 1]).flat());
+  expect(JSON.stringify(await reader.read())).toContain('["invalidate",["{k}0"]]');
+});
+
 test("a node cut off from a shard invalidates once, and tracks its keys again when it is back", async () => {
   const node = new FakeNode({ shards: 1 });
   const watch = vi.spyOn(node, "watch");
