@@ -92,6 +92,8 @@ interface Watcher {
   /** The catalog is being asked whether its group exists. */
   confirming: boolean;
   silentTicks: number;
+  /** For how long there has been no usable replica here. */
+  remoteTicks: number;
   /** Its position is beyond the replica that serves it. `confirmed`: that replica only lags. */
   ahead: "no" | "unconfirmed" | "confirmed";
 }
@@ -136,6 +138,7 @@ export class Watches {
       unanswered: false,
       confirming: false,
       silentTicks: 0,
+      remoteTicks: 0,
       ahead: "no",
     };
     const others = this.#watchers.get(group);
@@ -211,6 +214,8 @@ export class Watches {
       const cutOffHere = here === null ? null : this.#host.cutOff(group);
       if (cutOffHere === null) this.#cutOffAt.delete(group);
       for (const watcher of watchers) {
+        watcher.remoteTicks = here === null ? watcher.remoteTicks + 1 : 0;
+        if (watcher.remoteTicks > MAX_SILENT_TICKS) watcher.backlog?.close();
         // A backlog may depend on a replica that is still new.
         const cutOff = here === null && watcher.backlog !== null ? this.#host.cutOff(group) : cutOffHere;
         const left = this.#host.handedOver?.(group, watcher.prefix) ?? null;
@@ -298,7 +303,9 @@ export class Watches {
     for (let more = this.#mayTell(watcher); more && !backlog.isClosed && !watcher.paused;)
       more = this.#tellLocal(watcher, backlog.history, 0, backlog.after(watcher.at!, CHANGES_PAGE_BYTES));
     if (watcher.paused || !this.#isWatching(watcher)) return true;
-    if (!backlog.isClosed && backlog.history === current) return true;
+    // A replica that seems to lag may only be busy with a burst, of which other replicas keep too little.
+    if (!backlog.isClosed && current === null) this.#ask(watcher);
+    if (!backlog.isClosed && (current === null || current === backlog.history)) return true;
     backlog.close();
     watcher.backlog = null;
     return false;
@@ -362,9 +369,10 @@ export class Watches {
       if (page instanceof Failure) return;
       watcher.unanswered = false;
       watcher.silentTicks = 0;
-      // Drop the page if the watcher has paused, moved or got a backlog meanwhile. It goes on from its position.
-      if (watcher.paused || watcher.at !== at || watcher.backlog !== null || !this.#isWatching(watcher))
-        return;
+      // Drop the page if the watcher has paused or moved meanwhile. It asks again from its position.
+      if (watcher.paused || watcher.at !== at || !this.#isWatching(watcher)) return;
+      // The backlog may yet get what the other replica has forgotten.
+      if (watcher.backlog !== null && page.start > at!) return;
       if (ahead === "unconfirmed") this.#onPresent(watcher, page.upTo);
       else this.#onPage(watcher, page);
     };

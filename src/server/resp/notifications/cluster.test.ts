@@ -1,6 +1,6 @@
 /** Notifications in a simulated cluster with tiny histories: a subscriber gets all, or is interrupted. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { SILENT } from "../../../core/silent-logger.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import type { NodeLimits } from "../../../node/options.ts";
@@ -73,6 +73,23 @@ test.each<[string, string[], string[]]>([
   story.do("n1", "set next 1");
   await story.settle();
   expect(again).toEqual(allOf(["next"]));
+});
+
+test.each([
+  [1000, allOf(keysUpTo(500))],
+  [10_000, { keys: [], isInterrupted: true }],
+])("a burst while the replica's disk seems stalled for %i ms", async (milliseconds, expected) => {
+  const story = new Notified(3);
+  const [follower] = story.othersThan(story.leaderOf("k"));
+  const heard = story.listen(follower!.name);
+  const { persister } = follower!.node!.running!;
+  const stalled = vi.spyOn(persister, "isStalled", "get").mockReturnValue(true);
+  story.pass(milliseconds);
+  story.do(story.leaderOf("k").name, mset(keysUpTo(500)));
+  story.pass(200);
+  stalled.mockRestore();
+  await story.settle();
+  expect(heard).toEqual(expected);
 });
 
 test("a large operation is told over several turns", () => {
