@@ -180,7 +180,7 @@ export interface NodeListeners {
 export type PublishOutcome = number | Failure;
 
 export interface ChannelsInfo {
-  /** The epoch of the view that this node knows; 0: nobody has used channels yet. */
+  /** The sequencer's term, or the epoch of the broadcast groups; 0: this node takes no part yet. */
   readonly epoch: number;
   /** `reliable`: it is in the group of the reliable guarantees. */
   readonly members: readonly { readonly node: NodeId; readonly reliable: boolean }[];
@@ -191,10 +191,10 @@ export interface ChannelsInfo {
   readonly counters: {
     readonly published: number;
     readonly delivered: number;
-    /** Messages that this node will never deliver: best effort gave up, or no node has them any more. */
+    /** Messages that this node will never deliver. */
     readonly lost: number;
     readonly refused: number;
-    /** How often this node was out of a reliable group. */
+    /** How often this node's subscribers were told of a gap. */
     readonly interruptions: number;
   };
   readonly groups: readonly {

@@ -52,12 +52,6 @@ const CHANNELS: Subject = {
 const linkTo = (name: JsonBytes, isPattern: boolean): string =>
   href([CHANNELS.id], inQuery(isPattern ? "pattern" : "name", name));
 
-function deliveryOf(name: JsonBytes): string {
-  if (lineOf(name).startsWith("rumor:")) return "Best effort, by rumors";
-  const order = /^(fifo|causal|total):/.exec(lineOf(name))?.[1];
-  return order === undefined ? "Best effort" : `Reliable, in ${order} order`;
-}
-
 const COLUMNS: readonly Column<Subscription>[] = [
   {
     header: "Name",
@@ -70,7 +64,6 @@ const COLUMNS: readonly Column<Subscription>[] = [
       </>
     ),
   },
-  { header: "Delivery", cell: ({ name, pattern }) => (pattern ? "As each channel's" : deliveryOf(name)) },
   {
     header: "Subscribers",
     end: true,
@@ -90,7 +83,9 @@ export function ChannelsPage(): ReactNode {
         <DetailPage
           subject={CHANNELS}
           title={lineOf(name)}
-          description={channel === null ? "All channels that match this pattern" : deliveryOf(name)}
+          description={
+            channel === null ? "All channels that match this pattern" : "The messages of this channel"
+          }
         >
           <Publish channel={channel} />
           <Messages name={name} isPattern={channel === null} />

@@ -18,14 +18,12 @@ export type ChannelOptions = {
   readonly name?: string;
 } & (
   | {
-      /** Reliable delivery in this order. Default: best effort, as in Redis. */
+      /** Only a part of the channel's name, since every channel delivers in total order. */
       readonly order?: ChannelOrder;
       readonly spread?: "direct";
     }
   | {
-      /**
-       * Best-effort delivery by gossip: routes around broken links, at a fixed cost to the publisher's node.
-       */
+      /** Likewise only a part of its name. */
       readonly spread: "rumors";
       readonly order?: never;
     }

@@ -358,6 +358,7 @@ export class Running {
       isCutOff: () => this.isCutOff(),
       decides: leadsSystemGroup,
       isUp: (node) => transport.isUp(node),
+      givesWay: (node) => this.withdrawal.givesWay(node, SYSTEM_GROUP),
       roundTrip: () => this.context.roundTrips.farthest,
       isDead: (node) => {
         const state = this.members?.stateOf(node) ?? null;

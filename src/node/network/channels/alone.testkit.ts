@@ -21,6 +21,7 @@ export const ONLY_PROCESS: Omit<ChannelsProcess, "change"> = {
   send: () => false,
   decides: () => true,
   isUp: () => true,
+  givesWay: () => false,
   roundTrip: () => 0,
   isDead: () => null,
 };

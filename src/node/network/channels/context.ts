@@ -42,6 +42,8 @@ export interface ChannelsProcess {
   /** Whether this node leads the system group, and so removes dead members. */
   decides(): boolean;
   isUp(node: NodeId): boolean;
+  /** It has been much slower than a majority for seconds. */
+  givesWay(node: NodeId): boolean;
   /** The round trip to allow for, to any node. */
   roundTrip(): number;
   /** The verdict of peer-to-peer membership; null if it has none. */

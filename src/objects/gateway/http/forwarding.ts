@@ -1,5 +1,5 @@
 /**
- * Passes a request on to the gateway that has its connection, and the lines of the response back, over best-effort
+ * Passes a request on to the gateway that has its connection, and the lines of the response back, over
  * channels. A request is repeated until the home answers. After any other loss the response ends, and the page asks
  * again.
  */

@@ -215,7 +215,9 @@ const membershipInfo = z.looseObject({
 });
 
 const channelsInfo = z.looseObject({
-  epoch: z.int().meta({ description: "Of the view that this node knows; 0: nobody has used channels yet." }),
+  epoch: z
+    .int()
+    .meta({ description: "The term of the node that orders messages; 0: this node takes no part yet." }),
   members: z.array(z.looseObject({ node: z.int(), reliable: z.boolean() })),
   channels: z.int(),
   patterns: z.int(),
@@ -226,7 +228,7 @@ const channelsInfo = z.looseObject({
       order: z.string(),
       reliability: z.string(),
       joined: z.boolean(),
-      heldBack: z.int().meta({ description: "Messages in the hold-back queue; `detail.heldBack` has them." }),
+      heldBack: z.int().meta({ description: "Batches that wait for a majority or for subscribers." }),
     }),
   ),
 });
@@ -293,7 +295,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
   get("/v1/cluster/events", "clusterEvents", "What happened lately, the newest first.", eventsSchema),
   get("/v1/settings", "settings", "The cluster's settings, beside this node's options.", settingList),
   get("/v1/members", "members", "Which nodes are alive, as this node sees it.", membershipInfo),
-  get("/v1/channels", "channels", "Publish/subscribe at this node, with its hold-back queues.", channelsInfo),
+  get("/v1/channels", "channels", "Publish/subscribe at this node, and which node orders it.", channelsInfo),
   ...channelRoutes,
   get("/v1/keyspaces", "keyspaces", "All keyspaces with their shards.", z.array(keyspaceInfo)),
   get("/v1/users", "users", "The users and their roles, without passwords.", z.array(userInfo)),

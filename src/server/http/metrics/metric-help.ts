@@ -178,9 +178,8 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   channel_messages_delivered_total:
     "Messages that arrived at this node, counted once for all its subscribers.",
   channel_messages_lost_total:
-    "Messages of other nodes that never arrived here. Best-effort channels may lose some; growth points to a bad network or an overloaded node.",
-  channel_messages_refused_total: "Messages refused because a reliable channel could not take them.",
-  channel_messages_held_back: "Messages of ordered channels that wait here for an earlier one.",
-  channel_interruptions_total:
-    "Times that this node was cut off and may have missed messages of reliable channels; their subscribers are disconnected.",
+    "Messages that never arrived here, because this node was too far behind. Its subscribers were told.",
+  channel_messages_refused_total: "Messages refused for their size, or not confirmed by a majority in time.",
+  channel_messages_held_back: "Batches of messages that wait here for a majority, or for slow subscribers.",
+  channel_interruptions_total: "Times that this node may have missed messages, and told its subscribers so.",
 };

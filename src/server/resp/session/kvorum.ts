@@ -112,10 +112,7 @@ export const KVORUM = container(
     },
     channels: {
       arity: 2,
-      help: [
-        "CHANNELS",
-        "Answers the state of publish/subscribe at this node, including hold-back queues, as JSON.",
-      ],
+      help: ["CHANNELS", "Answers the state of publish/subscribe at this node, as JSON."],
       run: ({ server, access }) =>
         bulk(JSON.stringify(visibleChannels(server.node.channels.describe(), access ?? NO_ACCESS), null, 2)),
     },

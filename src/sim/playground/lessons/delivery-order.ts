@@ -44,7 +44,7 @@ function* script(scene: Scene): Script {
     };
   };
   yield {
-    text: "A subscriber is listening at each node. Slow the link between n1 and n3 by 100 ms, and let Ada ask a question: send `PUBLISH chat lunch?` to n1.",
+    text: "In the playground, a channel's name chooses a textbook protocol. A subscriber is listening at each node. Slow the link between n1 and n3 by 100 ms, and let Ada ask a question: send `PUBLISH chat lunch?` to n1.",
     task: task("Slow the link, and ask", { type: "slow", from: "n1", to: "n3", delay: 100 }, ask()),
     figure: () =>
       scene.table(`What subscribers of ${channel} have heard`, {
@@ -61,7 +61,7 @@ function* script(scene: Scene): Script {
     until: () => count("n3") === 2,
     shows: () => lastTwo("n3") !== lastTwo("n2"),
     outcome: () =>
-      `n3 heard ${lastTwo("n3")}. An ordinary channel keeps each sender's messages in order (FIFO), but these came from two senders.`,
+      `n3 heard ${lastTwo("n3")}. Best-effort broadcast keeps each sender's messages in order (FIFO), but these came from two senders.`,
   };
   channel = "causal:chat";
   const relayed = { type: "items", from: "n2", to: "n3" };
@@ -108,7 +108,7 @@ function* script(scene: Scene): Script {
     explanation:
       "Pizza was not a response to sushi, nor sushi to pizza, so causal order had nothing to say about them. No protocol controls when messages arrive; it can only hold them back. FIFO order waits for the sender's earlier messages, causal order for everything that the sender had heard, and total order for a place in one shared sequence.",
     inPractice:
-      "The channel's name chooses the order. Use `causal:` for conversations, and `total:` when subscribers apply the messages to state of their own. `KVORUM CHANNELS` shows what is being held back, and why.",
+      "Outside the playground, every channel has total order, whatever its name, as in one Redis. That costs each publisher a round trip to the sequencer, and a node that is cut off cannot publish.",
     tryNext:
       "Isolate one node and publish there, on `chat` and on `total:chat`. Does its own subscriber hear both?",
   };

@@ -27,6 +27,8 @@ export interface SequenceContext {
   voters(): readonly NodeId[];
   isMember(node: NodeId): boolean;
   isUp(node: NodeId): boolean;
+  /** It has been much slower than a majority for seconds. */
+  givesWay(node: NodeId): boolean;
   isCutOff(): boolean;
   roundTrip(): Millis;
   /** May be lost. */

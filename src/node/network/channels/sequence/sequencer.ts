@@ -130,10 +130,11 @@ export class Sequencer {
   }
 
   #isAwaited({ node, listens, silentTicks, match, sent }: Follower): boolean {
-    const { isUp, roundTrip } = this.#context;
+    const { isUp, givesWay, roundTrip } = this.#context;
+    if (!listens || !isUp(node) || givesWay(node)) return false;
     // A single large message is acknowledged only when all of it has arrived.
     const transfer = Math.max(0, this.#copy.tail.bytes(match, sent) - 2 * WINDOW_BYTES) / SLOWEST_LINK;
-    return listens && isUp(node) && silentTicks * TICK_MS < PATIENCE_MS + roundTrip() + transfer;
+    return silentTicks * TICK_MS < PATIENCE_MS + roundTrip() + transfer;
   }
 
   #commit(voters: readonly NodeId[]): void {
