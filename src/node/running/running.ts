@@ -353,6 +353,7 @@ export class Running {
       change,
       voters: () => this.#systemVoters(),
       leadership: () => this.replicas.ordered(SYSTEM_GROUP)?.machine ?? { term: 0, leader: null },
+      wake: () => this.replicas.ordered(SYSTEM_GROUP)?.wake(),
       clusterVersion: () => table().clusterVersion,
       maxValueBytes: () => (table().keyspace(DEFAULT_KEYSPACE)?.limits ?? DEFAULT_LIMITS).maxValueBytes,
       isCutOff: () => this.isCutOff(),

@@ -15,6 +15,7 @@ export const ONLY_PROCESS: Omit<ChannelsProcess, "change"> = {
   others: () => [],
   voters: () => [nodeId(1)],
   leadership: () => ({ term: 1, leader: nodeId(1) }),
+  wake: () => undefined,
   clusterVersion: () => PEER_VERSION,
   maxValueBytes: () => DEFAULT_LIMITS.maxValueBytes,
   isCutOff: () => false,

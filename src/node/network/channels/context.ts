@@ -30,6 +30,8 @@ export interface ChannelsProcess {
   voters(): readonly NodeId[];
   /** The term of the system group, and its leader if that is known. */
   leadership(): { readonly term: number; readonly leader: NodeId | null };
+  /** Ends the quiescence of the system group. */
+  wake(): void;
   clusterVersion(): number;
   /** The most that a value of the default keyspace may have. */
   maxValueBytes(): number;

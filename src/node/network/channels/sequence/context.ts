@@ -24,6 +24,8 @@ export interface SequenceContext {
   readonly audience: Audience;
   /** The term of the system group, and its leader if that is known. */
   leadership(): { readonly term: number; readonly leader: NodeId | null };
+  /** Ends the quiescence of the system group, in which nobody would miss a stalled leader for seconds. */
+  wake(): void;
   voters(): readonly NodeId[];
   isMember(node: NodeId): boolean;
   isUp(node: NodeId): boolean;

@@ -140,6 +140,15 @@ test.each(["crash", "pause"] as const)(
   },
 );
 
+test("a stalled sequencer is replaced as soon, when the system group has long been idle", () => {
+  const room = new Room();
+  const { leader, followers } = room;
+  for (const host of followers) room.publish(host);
+  room.pass(20_000);
+  leader.clock!.pause();
+  expect(room.publish(followers[0]!, 4, "news", 1400)).toBe("ok");
+});
+
 test("a burst outlasts a pause of its publisher's node", () => {
   const room = new Room();
   const [host] = room.followers;

@@ -215,7 +215,10 @@ export class ChannelSequence {
       else this.#sequencer?.onStanding(from, message.round, message.standing);
     } else if (message.type === "append" || message.type === "reset") this.#takeover?.onPage(from, message);
     else if (message.type === "ack") this.#sequencer?.onAck(from, message);
-    else if (message.type === "submit") this.#sequencer?.onSubmit(from, message);
+    else if (message.type === "submit") {
+      this.#context.wake();
+      this.#sequencer?.onSubmit(from, message);
+    }
   }
 
   #follow(leader: NodeId, message: Message): void {
@@ -254,7 +257,10 @@ export class ChannelSequence {
     if (page.isFull) this.#stalledTicks = 0;
     if (!this.#isConnected) {
       this.#isConnected = true;
-      this.#submissions.connect((submit) => this.#context.send(leader, { type: "submit", term, ...submit }));
+      this.#submissions.connect((submit) => {
+        this.#context.wake();
+        this.#context.send(leader, { type: "submit", term, ...submit });
+      });
     }
     this.#acknowledge();
     this.#copy.tail.trim(this.#copy.commit, this.#context.clock.now());
@@ -324,6 +330,7 @@ export class ChannelSequence {
     if (this.#leader !== self && this.#leader !== null && !this.#isConnected) this.#tellStanding(0);
     const isWaiting = !this.#submissions.isEmpty || this.#waiters.size > 0;
     this.#stalledTicks = isWaiting && this.#sequencer?.isFull !== true ? this.#stalledTicks + 1 : 0;
+    if (this.#stalledTicks > 1) this.#context.wake();
     this.#submissions.tick();
     this.#expectingTicks = Math.max(0, this.#expectingTicks - 1);
     this.#expire();
