@@ -289,6 +289,11 @@ export interface KvorumNode {
   block(call: DatabaseCall, options: BlockOptions, done: (reply: Reply) => void): () => void;
   /** A keyspace is being created or dropped, so a write may wait here while later ones of its shard go on. */
   readonly isHandingOver: boolean;
+  /**
+   * Whether a transaction may contain `.publish` with this key. The shard then sends the message in the order of its
+   * commits, and the reply is that of PUBLISH.
+   */
+  logsMessagesAt(key: Uint8Array, database: number): boolean;
   /** The group of a key's shard; null while there are no keyspaces. */
   groupOfKey(key: Uint8Array, database: number): GroupId | null;
   /**

@@ -51,6 +51,8 @@ import { BlockedCalls } from "./requests/blocked-calls.ts";
 import { serveAnnouncements } from "./moving/prefixes/announcing.ts";
 import { Requests } from "./requests/requests.ts";
 import { executeOnSeveralKeys, namesSeveralKeys, type SeveralKeysHost } from "./requests/several-keys.ts";
+import { ShardOutbox } from "./network/channels/outbox.ts";
+import { LoggedMessages } from "./requests/logged-messages.ts";
 import { Scripts } from "./requests/scripts.ts";
 import { settle } from "./requests/transactions/settle.ts";
 import type { Watches } from "./requests/watches.ts";
@@ -68,6 +70,7 @@ export class Node implements KvorumNode {
     transaction: (calls, watched, options, done) => this.#prefixes.transaction(calls, watched, options, done),
   };
   readonly #scripts: Scripts;
+  readonly #messages: LoggedMessages;
   readonly #watches: Watches;
   readonly #blocked: BlockedCalls;
   readonly catalog: CatalogReader;
@@ -163,7 +166,14 @@ export class Node implements KvorumNode {
           ? (this.#state.running?.context ?? null)
           : null,
     });
-    this.#scripts = new Scripts(this.#requests, this.channels, logger, () => this.#state.table);
+    this.#messages = new LoggedMessages(this.#requests, this.channels, () => this.#state.table);
+    this.#scripts = new Scripts(
+      this.#requests,
+      this.channels,
+      this.#messages,
+      logger,
+      () => this.#state.table,
+    );
     const parts: NodeParts = {
       world,
       options,
@@ -173,6 +183,7 @@ export class Node implements KvorumNode {
       watches: this.#watches,
       onCatalogChange: () => catalog.noteChange(),
       channels: this.channels,
+      outbox: new ShardOutbox(clock, () => this.channels.sequence),
       relay: this.relay,
       lost: this.lost,
       inquiries: this.inquiries,
@@ -276,9 +287,14 @@ export class Node implements KvorumNode {
     options: CallOptions,
     done: ReplyCallback,
   ): void {
+    const answered = this.#messages.answering(calls, done);
     if (calls.every(({ spec, args }) => !runsAsScript(spec, args)))
-      this.#requests.transaction(calls, watched, options, done);
-    else this.#scripts.transaction(calls, watched, options, done);
+      this.#requests.transaction(calls, watched, options, answered);
+    else this.#scripts.transaction(calls, watched, options, answered);
+  }
+
+  logsMessagesAt(key: Uint8Array, database: number): boolean {
+    return this.#messages.areTakenAt(key, database);
   }
 
   block(...call: Parameters<KvorumNode["block"]>): () => void {

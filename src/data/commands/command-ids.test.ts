@@ -121,6 +121,9 @@ const GIVEN: Readonly<Record<number, string>> = {
 
   // Reads of served objects
   990: ".versions",
+
+  // Messages of transactions
+  994: ".publish .published",
 };
 
 test("every command keeps the number that it was given", () => {

@@ -20,6 +20,8 @@ export function compileChannelPattern(pattern: string): (channel: string) => boo
   return (channel) => matches(channel) && !isShardChannel(channel);
 }
 
+/** As long as a key. Scripts in the log depend on it, so changing it needs a new cluster version. */
+export const MAX_CHANNEL_BYTES = 64 * 1024;
 /** A name of up to this length is always published. */
 const SHORT_NAME_BYTES = 256;
 /** Limit on the length of a longer name multiplied by the number of patterns it is matched against. */

@@ -18,6 +18,7 @@ import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../engine/failures.ts";
 import { idOf, lowerCaseOf } from "../engine/records/record-ids.ts";
 import type { OpenKeys } from "../engine/keys/open-keys.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";
+import type { Messages } from "../engine/state/publications.ts";
 import { decodeScope, type Scope } from "../engine/state/scope.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
 import { isWork, PAUSE, type Task } from "../engine/work.ts";
@@ -38,7 +39,8 @@ import { Workspace } from "./workspace.ts";
 export type Outcome = readonly [
   reply: Reply,
   isNewSource: boolean,
-  messages: Dispatcher["messages"],
+  /** Their number in the shard. Before `SINCE.sequencedChannels` the messages themselves, for the caller to send. */
+  messages: number | Messages,
   logged: Execution["logged"],
   ...changedKeys: [] | [Args],
 ];
@@ -166,7 +168,7 @@ function* runScript(
   const conditions = { time, maxValueBytes, clusterVersion, seed: Math.floor(context.random() * 2 ** 31) };
   // A new source counts among the script's writes, and leaves less room than a short run may take.
   const short = isNew ? undefined : open && runShort({ invocation, conditions, scope, names }, context, open);
-  if (short !== undefined) return [short.reply, isNew, short.messages, short.logged];
+  if (short !== undefined) return [short.reply, isNew, published(short.messages, context), short.logged];
   open?.close();
   // Compiling, or the short run, may have taken long.
   yield PAUSE;
@@ -185,7 +187,7 @@ function* runScript(
     const outcome = [
       withWritesAdmitted(reply, workspace, context),
       isNew,
-      dispatcher.messages,
+      published(dispatcher.messages, context),
       execution.logged,
     ] as const;
     return changed === null || changed.size > MAX_LISTED_CHANGES
@@ -200,6 +202,12 @@ function* runScript(
     // Count the script towards the total cost of an enclosing transaction.
     context.meter.charge(workspace.accesses);
   }
+}
+
+function published(messages: Messages, { shard, meter, clusterVersion }: ShardContext): Outcome[2] {
+  if (messages.length === 0 || clusterVersion < SINCE.sequencedChannels) return messages;
+  meter.published = messages;
+  return shard.publish(messages);
 }
 
 /** The error of a refused command says that it was not done, which is not true of a script that has written before. */

@@ -7,6 +7,7 @@ import { SINCE } from "../../core/versions.ts";
 import { coversChannel } from "../commands/channel-grants.ts";
 import { copyWithin } from "../commands/copy.ts";
 import { OTHER_DATABASE } from "../commands/databases.ts";
+import { MAX_CHANNEL_BYTES } from "../commands/shard-channels.ts";
 import { listOwnKeys } from "./old-data/own-keys.ts";
 import { OLD_LIMITS, refuseBlock } from "./old-data/rules.ts";
 import { admitsArguments, optionName } from "../engine/arguments/arguments.ts";
@@ -148,7 +149,11 @@ export class Dispatcher implements Server {
 
   start(words: readonly Value[], protocol: Protocol): Reply | Task<Reply> {
     const call = this.#parse(words);
-    if (call instanceof Failure) return call;
+    if (call instanceof Failure) {
+      if (call === VALUE_TOO_LARGE && this.#isSequenced && this.#publishes(words[0]!))
+        throw new ScriptLimit("message");
+      return call;
+    }
     const refusal = this.#refuse(call);
     if (refusal === NOT_HERE) this.lacksKeys = true;
     if (refusal !== null) return refusal;
@@ -193,6 +198,14 @@ export class Dispatcher implements Server {
     return this.runner.conditions.clusterVersion ?? 1;
   }
 
+  get #isSequenced(): boolean {
+    return this.#version >= SINCE.sequencedChannels;
+  }
+
+  #publishes(name: Value): boolean {
+    return typeof name === "string" && this.#names(name).ofServer?.access === "publish";
+  }
+
   *perform(name: string, args: Args): Task<Reply> {
     const perform = (...call: [string, Args]): Task<Reply> => this.#performOnShard(...call);
     if (this.#version >= SINCE.wholeAnswers || this.#names(name).spec?.keys(args).length !== 0)
@@ -215,7 +228,11 @@ export class Dispatcher implements Server {
   publish(channel: Uint8Array, message: Uint8Array): number {
     this.runner.count(ACCESSES_PER_MESSAGE);
     this.#publishedBytes += channel.length + message.length;
-    if (this.#publishedBytes > MAX_OUTPUT_BYTES) throw new ScriptLimit("output");
+    if (this.#isSequenced && channel.length > MAX_CHANNEL_BYTES) throw new ScriptLimit("message");
+    const most = this.#isSequenced
+      ? Math.max(MAX_OUTPUT_BYTES, this.runner.conditions.maxValueBytes) + MAX_CHANNEL_BYTES
+      : MAX_OUTPUT_BYTES;
+    if (this.#publishedBytes > most) throw new ScriptLimit("output");
     this.messages.push([channel, message]);
     return this.#listenersFor(channel.length)?.receivers(binaryString(channel)) ?? 0;
   }

@@ -9,6 +9,7 @@
  * - A write counts as two accesses, plus one for each 256 bytes. A command that computes, such as `LCS`, counts
  *   its steps instead if that number is higher.
  */
+import { MAX_CHANNEL_BYTES } from "../commands/shard-channels.ts";
 import type { Failure } from "../../core/reply.ts";
 import { failureReply } from "../engine/failures.ts";
 
@@ -58,7 +59,7 @@ export const MAX_BUFFERED_BYTES = 256 * MIB;
 /** A node runs one script at a time that has allocated and written more. This affects no result. */
 export const LARGE_SCRIPT_BYTES = 8 * MIB;
 export const BUFFERED_RECORD_BYTES = 128;
-/** Limit on the reply and on all published messages. */
+/** Limit on the reply and on all published messages. From `SINCE.sequencedChannels` on, one value always fits the latter. */
 export const MAX_OUTPUT_BYTES = 16 * MIB;
 export const MAX_REPLY_DEPTH = 100;
 
@@ -73,6 +74,7 @@ const excesses = ({ steps, memoryBytes, accesses }: Limits) => ({
   accesses: `read or wrote more than ${accesses} records`,
   writes: `wrote more than ${MAX_BUFFERED_BYTES / MIB} MiB`,
   output: `returned or published more than ${MAX_OUTPUT_BYTES / MIB} MiB`,
+  message: `published a message that is larger than a value may be, or to a channel whose name is over ${MAX_CHANNEL_BYTES / 1024} KiB`,
 });
 
 type Limit = keyof ReturnType<typeof excesses>;

@@ -56,8 +56,9 @@ test("a script that waits for ranges does everything once, and the same on every
     for i = 1, 3 do redis.call('incr', 'n') redis.call('sadd', 'popped' .. i, redis.call('spop', 's' .. i)) end
     return {redis.call('get', 'drawn') == drawn, redis.call('get', 'n'), #redis.call('smembers', 's1')}`;
   expect(plain(shard.write(placed(["eval", script, 0])))).toEqual([
-    [[1, "3", 2], true, [["c", "m"]], [[2, "once"]]],
+    [[1, "3", 2], true, shard.machine.publications.last.number, [[2, "once"]]],
   ]);
+  expect(shard.machine.publications.ofBatch.map(({ messages }) => plain(messages))).toEqual([[["c", "m"]]]);
   expect(changedKeys(shard, revision).map((keys) => keys.length)).toEqual([8]);
   const replica = new Shard();
   for (const entry of shard.log) replica.apply(entry);

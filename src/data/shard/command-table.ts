@@ -22,6 +22,7 @@ import { preparedCommand } from "../shard/transactions/in-doubt.ts";
 import { partCommand, transferCommands, versionedCommand } from "../shard/transactions/commands.ts";
 import { turnCommands } from "../shard/transactions/turns.ts";
 import { newHistoryCommand } from "../shard/new-history.ts";
+import { publishingCommands } from "./publishing.ts";
 import { prefixCommands } from "../shard/prefixes/commands.ts";
 import { stepCommands } from "../shard/ranges/steps.ts";
 import { sliceCommands } from "../shard/ranges/transfer.ts";
@@ -62,6 +63,7 @@ const all: readonly CommandSpec[] = [
   ...spanCommands,
   ...slotCommands,
   newHistoryCommand,
+  ...publishingCommands,
   ...prefixCommands(findCommand),
 ];
 

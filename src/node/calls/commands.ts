@@ -176,7 +176,7 @@ export function partsByShard(call: DatabaseCall, groupOf: RoutingTable["groupOf"
 
 function refuseTooLarge(
   keyspace: CatalogKeyspace,
-  { args }: CommandCall,
+  { spec, args }: CommandCall,
   keys: readonly number[],
 ): Failure | null {
   const { maxKeyBytes, maxValueBytes } = keyspace.limits;
@@ -193,7 +193,8 @@ function refuseTooLarge(
   let total = 0;
   for (const { length } of args) {
     total += length;
-    if (length > maxValueBytes) {
+    // A message is not stored, and has the limit of channels.
+    if (length > maxValueBytes && spec.name !== ".publish") {
       return failureReply(
         "too-large",
         `A value has ${length} bytes; '${keyspace.name}' allows ${maxValueBytes}.`,

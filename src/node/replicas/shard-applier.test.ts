@@ -31,6 +31,8 @@ function leading(answer: (now: number) => number = () => -1) {
     wantedBound: () => null,
     askShard: (_group, _call, _timeout, done) => done(null),
     ask: (_call, done) => done(null),
+    onPublished: () => undefined,
+    onLeadAfter: () => undefined,
     onOpenTransactions: () => undefined,
     onChanges: () => undefined,
     propose: ({ spec }, done) => {

@@ -13,6 +13,7 @@ import type { Bound } from "../../data/engine/limits/bound.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
 import type { History, HistoryLimits } from "../../data/engine/state/history.ts";
 import type { Prefixes } from "../../data/engine/state/prefixes.ts";
+import { NOT_PUBLISHED, type Numbered, type Publication } from "../../data/engine/state/publications.ts";
 import { MAX_LEAD_MS } from "../../data/engine/state/rewinds.ts";
 import type { KeyCounts } from "../../data/engine/state/shard-state.ts";
 import type { Blocker } from "../../data/engine/transactions/holds.ts";
@@ -42,6 +43,10 @@ export interface ShardApplierHost extends EvictorHost {
   readonly quarantineGuard: QuarantineGuard;
   /** A batch was applied, or the state replaced: watchers may have something to hear. */
   onChanges(): void;
+  /** A batch has published. `isOwn`: this node has proposed it. */
+  onPublished(publications: readonly Publication[], isOwn: boolean): void;
+  /** This replica has come to lead a shard that has published, and must ensure that nothing is left unsent. */
+  onLeadAfter(last: Numbered): void;
   /** This replica leads, and must ensure that the open transactions end. */
   onOpenTransactions(): void;
   /** Proposes an internal command; null: it was not executed here. */
@@ -193,6 +198,8 @@ export class ShardApplier implements Applier {
         if (step.type === "done") {
           if (this.#machine.refusals.length > 0) this.refusals.add(this.#machine.refusals, commandNumber);
           this.#host.onChanges();
+          const { publications } = this.#machine;
+          if (publications.ofBatch.length > 0) this.#host.onPublished(publications.take(), known !== null);
           this.#reportOpenTransactions();
           if (this.bound !== null && (this.bound.excess > 0 || this.bound.loans?.copied))
             this.evictor.advance();
@@ -229,6 +236,10 @@ export class ShardApplier implements Applier {
     this.#reportOpenTransactions();
     this.followClock();
     this.evictor.onLead();
+    // What an unfinished batch has published follows at its end.
+    const { ofBatch, last } = this.#machine.publications;
+    const passedOn = ofBatch[0]?.previous ?? last;
+    if (passedOn.number !== NOT_PUBLISHED) this.#host.onLeadAfter(passedOn);
     // In the middle of a batch that waits for the disk nothing may be read; ordering `.expire` later finds
     // out as well.
     if (this.#machine.busy) {

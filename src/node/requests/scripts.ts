@@ -1,11 +1,11 @@
 /**
  * Handles a script on the node that received it: computes its scope, supplies its shard with the code, and
- * sends what it published once it has committed. The *home* shard has all scripts and libraries; any other
+ * waits for what it has published. The *home* shard has all scripts and libraries; any other
  * gets a copy on first use. Scripts of a user who may not write there have another home
  * (`CallOptions.scriptHome`), and so do those for the keys of a pinned keyspace.
  *
- * The reply waits until a majority has the messages for reliable channels, and is `UNKNOWN` otherwise. This node
- * also writes the first 100 lines of `redis.log`.
+ * Before `SINCE.sequencedChannels` this node sends the messages itself, and waits only for reliable ones. It also
+ * writes the first 100 lines of `redis.log`.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { reportedNeeds } from "../../core/reasons.ts";
@@ -24,6 +24,7 @@ import {
 } from "../../data/engine/database-call.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { EMPTY } from "../../data/engine/keys/keys.ts";
+import { type Messages, NOT_PUBLISHED } from "../../data/engine/state/publications.ts";
 import {
   encodeScope,
   FLAG_VALUES,
@@ -46,6 +47,7 @@ import { guaranteeOf, isBestEffort } from "../network/channels/guarantees.ts";
 import { refuseContradiction, SCRIPT_ACROSS_SHARDS } from "../calls/commands.ts";
 import { areTogether } from "../calls/key-groups.ts";
 import { onEach } from "../calls/on-each.ts";
+import type { LoggedMessages } from "./logged-messages.ts";
 import type { Requests } from "./requests.ts";
 import { ScriptFacts } from "./script-facts.ts";
 import { keysOf } from "./transactions/rounds.ts";
@@ -68,15 +70,23 @@ type Resolved = (library: Uint8Array | Failure) => void;
 export class Scripts {
   readonly #requests: Requests;
   readonly #channels: Channels;
+  readonly #messages: LoggedMessages;
   readonly #facts: ScriptFacts;
   readonly #logger: Logger;
   readonly #table: () => RoutingTable;
   /** By group, key group and flags. */
   readonly #scopes = new WeakMap<RoutingTable, Map<number, Uint8Array>>();
 
-  constructor(requests: Requests, channels: Channels, logger: Logger, table: () => RoutingTable) {
+  constructor(
+    requests: Requests,
+    channels: Channels,
+    messages: LoggedMessages,
+    logger: Logger,
+    table: () => RoutingTable,
+  ) {
     this.#requests = requests;
     this.#channels = channels;
+    this.#messages = messages;
     this.#facts = new ScriptFacts(channels);
     this.#logger = logger;
     this.#table = table;
@@ -358,7 +368,7 @@ export class Scripts {
   /** The script has committed, so no definite error may become its reply. */
   #conclude(
     group: GroupId,
-    { args }: DatabaseCall,
+    call: DatabaseCall,
     { scriptHome = this.#home, onChanged }: CallOptions,
     outcome: Reply,
     done: (reply: Reply) => void,
@@ -371,19 +381,28 @@ export class Scripts {
     if (changedKeys !== undefined) onChanged?.(changedKeys);
     for (const [level, text] of logged)
       this.#logger[LOG_LEVELS[level]!]({ text: new TextDecoder().decode(text) }, "a script logged");
-    this.#publish(messages, (failure) => {
+    const end = (failure: Failure | null): void => {
       const home = isNewSource && scriptHome !== null ? this.#homeFor(group, scriptHome) : group;
       if (home === group) done(failure ?? reply);
       else
-        this.#ask(home, ".script-copy", args[0]!, (copied) => {
+        this.#ask(home, ".script-copy", call.args[0]!, (copied) => {
           this.#warn(copied, "a script is known to one shard only");
           done(failure ?? reply);
         });
-    });
+    };
+    if (typeof messages !== "number") this.#publish(messages, end);
+    else if (messages === NOT_PUBLISHED) end(null);
+    else
+      this.#messages.whenSent(
+        group,
+        this.#table().groupOf(routingKeyOf(call), databaseOfCall(call)),
+        messages,
+        end,
+      );
   }
 
   /** Waits for the messages only if one of them is reliable. */
-  #publish(messages: Outcome[2], done: (failure: Failure | null) => void): void {
+  #publish(messages: Messages, done: (failure: Failure | null) => void): void {
     if (messages.length === 0) return done(null);
     const isReliable = messages.map(([channel]) => !isBestEffort(guaranteeOf(channel)));
     const waits = isReliable.includes(true);

@@ -10,6 +10,7 @@ import type { Loads } from "../network/peers/loads.ts";
 import type { PrefixRouting } from "../moving/prefixes/routing.ts";
 import type { CallRelay } from "../network/call-relay/call-relay.ts";
 import type { Channels } from "../network/channels/channels.ts";
+import type { ShardOutbox } from "../network/channels/outbox.ts";
 import type { MeshTransport } from "../network/mesh/mesh-transport.ts";
 import type { Inquiries } from "../network/peers/inquiries.ts";
 import type { NodeOptions } from "../options.ts";
@@ -28,6 +29,7 @@ export interface NodeParts {
   readonly watches: Watches;
   readonly onCatalogChange: () => void;
   readonly channels: Channels;
+  readonly outbox: ShardOutbox;
   readonly relay: CallRelay;
   readonly lost: LostFiles;
   readonly inquiries: Inquiries;

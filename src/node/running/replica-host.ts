@@ -153,6 +153,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
     onOpened: (replica) => above.quarantineGuard(replica.group).onOpened(replica),
     onDeleted: (replica) => {
       above.onDeleted(replica.group);
+      parts.outbox.forget(replica.group);
       parts.onDeleted(replica);
     },
     onReady: above.onReady,
@@ -212,9 +213,10 @@ function createApplier(parts: Parts, replicas: ReplicaSet, group: GroupId, recor
   if (group === SYSTEM_GROUP) return new CatalogApplier(records, onCatalog);
   const { limits } = options;
   const history = new SharedHistoryLimits(limits, replicas);
+  const isLeader = (): boolean => replicas.ordered(group)?.isReady ?? false;
   return new ShardApplier(records, {
     clock: world.clock,
-    isLeader: () => replicas.ordered(group)?.isReady ?? false,
+    isLeader,
     mayRewind: () => parts.clusterClock.isAgreed,
     doubtsClock: () => parts.clusterClock.awaitsConfirmation,
     onRewound: (milliseconds) =>
@@ -230,6 +232,8 @@ function createApplier(parts: Parts, replicas: ReplicaSet, group: GroupId, recor
       requests.askShard(group, call, call.spec.access === "read" ? { consistency: "stale" } : {}, done),
     quarantineGuard: parts.above.quarantineGuard(group),
     onChanges: () => watches.onChanges(group),
+    onPublished: (publications, isOwn) => parts.outbox.add(group, publications, isOwn, isLeader()),
+    onLeadAfter: (last) => parts.outbox.onLead(group, last),
     onOpenTransactions: () => parts.above.onOpenTransactions(group),
     propose: (call, done) => {
       const replica = replicas.ordered(group);

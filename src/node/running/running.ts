@@ -558,6 +558,7 @@ export class Running {
   sweep(): void {
     for (const replica of this.replicas.all()) replica.sweep();
     this.router.sweep();
+    this.#host.outbox.advance();
     this.#host.clusterClock.tick();
     this.lifetimes.sweep();
     // So that an earlier step back of the wall clock hides no suspension.

@@ -146,6 +146,7 @@ export function fakeNode(changes: Partial<NodeStatus> = {}): FakeNode {
       [".queues", ".ledgers", ".directories"].includes(spec.name) ? done([null, []], null) : answer(done),
     transaction: (_calls, _watched, _options, done) => answer(done),
     isHandingOver: false,
+    logsMessagesAt: () => false,
     groupOfKey: () => groupId(1),
     leaderOf: () => null,
     redirect: () => null,

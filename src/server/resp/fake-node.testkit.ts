@@ -160,6 +160,10 @@ export class FakeNode implements KvorumNode {
     return this.groupOfKey(Buffer.from(key), 0)!;
   }
 
+  logsMessagesAt(): boolean {
+    return false;
+  }
+
   groupOfKey(key: Uint8Array, database: number): GroupId | null {
     const keyspace = this.#table.keyspaceOfKey(key, database);
     return keyspace ? this.#table.groupOfKey(keyspace, key) : null;

@@ -88,7 +88,11 @@ export class Multi {
       case "transaction":
         return false;
       case "ordered": {
-        const refusal = this.#flushRefusal(command, args, transaction.database);
+        const message = command.asMessage?.(args);
+        const refusal =
+          message === undefined
+            ? this.#flushRefusal(command, args, transaction.database)
+            : this.#client.server.node.channels.refuseMessage(...message);
         if (refusal !== null) {
           this.refuse(refusal);
           return true;

@@ -228,6 +228,16 @@ describe("refusals", () => {
     expect(subscribe).toMatch(/^-ERR/);
   });
 
+  test("a message that is too large fails its transaction", async () => {
+    const large = ["PUBLISH", "x".repeat(70_000), "a"];
+    const replies = await client.pipeline(["MULTI"], ["SET", "k", "1"], large, ["EXEC"], ["GET", "k"]);
+    expect(replies.slice(2)).toEqual([
+      expect.stringMatching(/at most/),
+      expect.stringMatching(/^-EXECABORT/),
+      null,
+    ]);
+  });
+
   test("a channel whose name is longer than a key", async () => {
     expect(await client.call("PUBLISH", "x".repeat(70_000), "a")).toMatch(
       /^-ERR A channel's name has at most/,

@@ -131,6 +131,8 @@ export interface OrderedCommand extends SessionCommandBase {
   takes?(args: Args): boolean;
   /** It may be part of MULTI, and then runs once the transaction has committed. */
   readonly afterCommit?: true;
+  /** What it publishes. A transaction takes that into its commit, where the shard allows. */
+  asMessage?(args: Args): readonly [channel: Uint8Array, message: Uint8Array];
   /** It may be part of MULTI, and then runs before the commit, even if that fails. */
   readonly beforeCommit?: true;
   /** A read that may come before or after all writes of a MULTI. It runs just before or after the commit. */

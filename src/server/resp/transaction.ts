@@ -2,10 +2,17 @@
 import type { DatabaseKey } from "../../core/keys/databases.ts";
 import { Failure, flattened, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
-import { type DatabaseCall, databaseKeysOf, type DatabaseWatch } from "../../data/engine/database-call.ts";
+import {
+  callIn,
+  type DatabaseCall,
+  databaseKeysOf,
+  databaseOfCall,
+  type DatabaseWatch,
+} from "../../data/engine/database-call.ts";
 import { isAbsentVersion } from "../../data/engine/keys/keys.ts";
 import { OUT_OF_MEMORY } from "../../data/engine/limits/bound.ts";
-import { runsAsScript } from "../../data/engine/state/scope.ts";
+import { HOME_KEY, runsAsScript } from "../../data/engine/state/scope.ts";
+import { internalCall } from "../../data/shard/internal-call.ts";
 import type { CallOptions, CatalogReader } from "../../node/api.ts";
 import { type DataCommand, fullName } from "./command-facts.ts";
 import type { Monitoring } from "./monitoring/monitoring.ts";
@@ -61,6 +68,8 @@ interface Queued {
   answer: Reply | undefined;
   /** The read that is sent to the shard instead. */
   read?: TranslatedRead | undefined;
+  /** The `.publish` that is sent instead. It is none of `calls()`, as it does not touch its key. */
+  logged?: DatabaseCall;
 }
 
 const callsOf = ({ command, args, database, read }: Queued): DatabaseCall[] =>
@@ -83,7 +92,7 @@ function runOutside(session: Session, queued: readonly Queued[], done: () => voi
   for (const each of queued) {
     if (each.command.kind === "immediate" && each.answer === undefined)
       each.answer = each.command.run(session, each.args);
-    if (each.command.kind !== "ordered" || each.read !== undefined || each.answer !== undefined) continue;
+    if (each.command.kind !== "ordered" || (each.read ?? each.logged ?? each.answer) !== undefined) continue;
     unanswered++;
     const answered = (reply: Reply): void => {
       each.answer = reply;
@@ -162,7 +171,7 @@ export class Transaction {
     return keys;
   }
 
-  /** Whether it takes more than its commit: the code of scripts is fetched before, and messages are sent after. */
+  /** Whether it takes more than its commit: the code of scripts is fetched before, and messages are awaited after. */
   get hasSteps(): boolean {
     return this.#queued.some(
       ({ command, args }) =>
@@ -199,12 +208,15 @@ export class Transaction {
       done(NULL_ARRAY);
       return;
     }
+    this.#logMessages(session, watches);
     const calls: DatabaseCall[] = [];
-    for (const each of this.#queued) if (each.answer === undefined) calls.push(...callsOf(each));
+    for (const each of this.#queued)
+      if (each.logged !== undefined) calls.push(each.logged);
+      else if (each.answer === undefined) calls.push(...callsOf(each));
     const watched = watches.keys[0];
     if (calls.length === 0 && watched !== undefined)
       calls.push({ spec: probe.spec, args: [watched.key], database: watched.database });
-    // Publish last, so that a subscriber who receives a message can read what the transaction wrote.
+    // Messages outside the log go last, so that a subscriber who receives one can read what the transaction wrote.
     const conclude = (replies: readonly Reply[]): void =>
       runOutside(session, this.#queued, () => done(this.#merge(replies, version)));
     if (calls.length === 0) {
@@ -219,6 +231,30 @@ export class Transaction {
         else done(isOutOfMemory(reply) ? DISCARDED_AS_FULL : (reply ?? NULL_ARRAY));
       }),
     );
+  }
+
+  /** Makes its messages part of the commit, if it has a key in a shard with a log. */
+  #logMessages({ server: { node } }: Session, watches: WatchedKeys): void {
+    let place: DatabaseKey | undefined;
+    for (const each of this.#queued) {
+      const message = each.command.kind === "ordered" ? each.command.asMessage?.(each.args) : undefined;
+      if (message === undefined) continue;
+      place ??= this.#placeOfMessages(watches);
+      if (place === undefined || !node.logsMessagesAt(place.key, place.database)) return;
+      each.logged = callIn(place.database, internalCall(".publish", place.key, ...message));
+    }
+  }
+
+  /** The key whose shard orders the messages: the first that is written, or else any. */
+  #placeOfMessages(watches: WatchedKeys): DatabaseKey | undefined {
+    const calls = this.#queued
+      .filter(({ command, answer }) => command.kind === "data" && answer === undefined)
+      .flatMap(callsOf);
+    const writes = calls.filter(({ spec }) => spec.access === "write");
+    const named = [...writes, ...calls].find(({ spec, args }) => spec.keys(args).length > 0);
+    if (named !== undefined) return databaseKeysOf(named)[0];
+    // Only scripts come without keys.
+    return watches.keys[0] ?? (calls[0] && { key: HOME_KEY, database: databaseOfCall(calls[0]) });
   }
 
   /** For statistics: the commands were called, and took no time of their own. */

@@ -147,6 +147,8 @@ export class Meter implements RecordWriter, Account {
   #replyBytes = 0;
   #replyElements = 0;
   #entryBytes = 0;
+  /** What the script that is ending has published. A replica holds it in memory like a reply. */
+  published: Reply = null;
   /** What counts towards `MAX_LOGGED_ELEMENTS`: of this operation, of its entry, and of its entry before it. */
   #changed = 0;
   #entryChanged = 0;
@@ -299,6 +301,8 @@ export class Meter implements RecordWriter, Account {
       this.#pieceWork = 0;
     }
     this.#countReply(outcome);
+    if (this.published !== null) this.#countReply(this.published);
+    this.published = null;
     return outcome;
   }
 

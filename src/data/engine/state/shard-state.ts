@@ -19,6 +19,7 @@ import { OpenTransactions } from "../transactions/open-transactions.ts";
 import { History, type HistoryLimits } from "./history.ts";
 import { Ownership } from "./ownership.ts";
 import { Prefixes } from "./prefixes.ts";
+import { type Messages, NOT_PUBLISHED, Publications } from "./publications.ts";
 import { countedFrom, decodeRewinds, encodeRewinds, FIXED_DEADLINE, type Rewind } from "./rewinds.ts";
 import type { Scope } from "./scope.ts";
 import { Timeline } from "./timeline.ts";
@@ -44,6 +45,8 @@ const META_FORMAT = 7;
 const HAS_REWINDS = 128;
 /** Added to the format once the shard has had a size limit or a policy, which precede the rewinds. */
 const HAS_BOUND = 64;
+/** Added to the format once the shard has published. Its last number precedes the size limit. */
+const HAS_PUBLISHED = 32;
 
 const REMOVAL_CLASSES = 64;
 
@@ -103,6 +106,7 @@ export class ShardState {
   prefixes: Prefixes | null = null;
   /** Null if the keyspace has never had a size limit or an eviction policy. */
   bound: Bound | null = null;
+  readonly publications = new Publications();
   /** These three are not part of the meta. */
   expiring = new ExpiringKeys();
   readonly uses = new KeyUses();
@@ -112,6 +116,7 @@ export class ShardState {
   /** Hears of reads outside the log, which only this replica sees, if eviction depends on them. */
   onServed: ((key: string) => void) | undefined;
   #scratch: ShardState | null = null;
+  #isScratch = false;
   /** For each class of keys: the number of the command that last removed one of them. */
   readonly #removals = new Float64Array(REMOVAL_CLASSES);
   #epoch = 0;
@@ -130,6 +135,7 @@ export class ShardState {
   /** A copy for trial runs; valid until the next call. */
   scratch(): ShardState {
     const copy = (this.#scratch ??= new ShardState({ bytes: 0, changes: 0 }, this.timeline));
+    copy.#isScratch = true;
     copy.logTime = this.logTime;
     copy.rewinds = this.rewinds;
     copy.refusals = this.refusals;
@@ -157,10 +163,16 @@ export class ShardState {
     this.version = version;
   }
 
+  /** Publishes for the current command, which can no longer be undone. Returns the number of the messages. */
+  publish(messages: Messages): number {
+    return this.#isScratch ? NOT_PUBLISHED : this.publications.add(messages, this.version, this.stamp);
+  }
+
   /** Before each batch. */
   advance(stamp: number, clusterVersion: number): void {
     this.stamp = stamp;
     if (this.refusals.length > 0) this.refusals = [];
+    if (this.publications.ofBatch.length > 0) this.publications.take();
     this.notesOrigins = clusterVersion >= SINCE.rewinding;
     this.knowsObjects = clusterVersion >= SINCE.keptObjects;
     this.logTime = Math.max(this.logTime, stamp);
@@ -265,7 +277,13 @@ export function encodeShardState(state: ShardState): Uint8Array {
       : nodeSessions.size > 0 || state.floor > 0
         ? SESSIONS_FORMAT
         : olderFormat;
-  writer.u8(format + (state.rewinds.length > 0 ? HAS_REWINDS : 0) + (state.bound === null ? 0 : HAS_BOUND));
+  const hasPublished = state.publications.last.number !== NOT_PUBLISHED;
+  writer.u8(
+    format +
+      (state.rewinds.length > 0 ? HAS_REWINDS : 0) +
+      (state.bound === null ? 0 : HAS_BOUND) +
+      (hasPublished ? HAS_PUBLISHED : 0),
+  );
   writer.varint(state.logTime);
   writer.varint(state.version);
   writer.u32(state.epoch);
@@ -296,6 +314,7 @@ export function encodeShardState(state: ShardState): Uint8Array {
   }
   ownership?.encode(writer);
   prefixes?.encode(writer);
+  if (hasPublished) state.publications.encode(writer);
   state.bound?.encode(writer);
   if (state.rewinds.length > 0) encodeRewinds(writer, state.rewinds);
   return writer.finish();
@@ -309,7 +328,7 @@ export function decodeShardState(
 ): ShardState {
   const reader = new ByteReader(bytes);
   const first = reader.u8();
-  const format = first % HAS_BOUND;
+  const format = first % HAS_PUBLISHED;
   if (format < 1 || format > META_FORMAT)
     throw new CodecError(`shard meta has format ${first}, this version knows 1 to ${META_FORMAT}`);
   const state = new ShardState(limits);
@@ -336,6 +355,7 @@ export function decodeShardState(
   if (format >= 6) state.nodeSessions.decode(reader);
   if (format >= 6 ? reader.u8() === 1 : format === RANGES_FORMAT) state.ownership = Ownership.decode(reader);
   if (format >= 7) state.prefixes = Prefixes.decode(reader);
+  if ((first & HAS_PUBLISHED) !== 0) state.publications.decode(reader);
   if ((first & HAS_BOUND) !== 0) state.bound = Bound.decode(reader);
   if (first >= HAS_REWINDS) state.rewinds = decodeRewinds(reader);
   reader.end();

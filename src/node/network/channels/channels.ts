@@ -7,7 +7,7 @@ import type { NodeId } from "../../../core/ids.ts";
 import { Failure } from "../../../core/reply.ts";
 import { OLDEST_PEER_VERSION, type TimerHandle } from "../../../core/world.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { refuseLongChannel } from "../../../data/commands/shard-channels.ts";
+import { MAX_CHANNEL_BYTES, refuseLongChannel } from "../../../data/commands/shard-channels.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 import type { ListenerCounts } from "../../../data/engine/state/scope.ts";
 import type { Position } from "../../../protocols/broadcast/index.ts";
@@ -33,9 +33,6 @@ import { Subscriptions } from "./subscriptions.ts";
 /** The codes of frames, beside those of the broadcast groups. */
 export const SEQUENCE = 253;
 const CENSUS = 255;
-
-/** As long as a key. */
-const MAX_NAME_BYTES = 64 << 10;
 
 const SWEEP_MS = 1000;
 /** A node that is cut off dismisses its subscribers after so many sweeps, when it also ceases to be ready. */
@@ -144,8 +141,8 @@ export class Channels implements ChannelsApi {
         "too-large",
         `A message has at most ${most} bytes, and this one has ${message.length}.`,
       );
-    if (channel.length > MAX_NAME_BYTES)
-      return failureReply("too-large", `A channel's name has at most ${MAX_NAME_BYTES} bytes.`);
+    if (channel.length > MAX_CHANNEL_BYTES)
+      return failureReply("too-large", `A channel's name has at most ${MAX_CHANNEL_BYTES} bytes.`);
     return refuseLongChannel(channel.length, this.#subscriptions.patternCount + this.#census.patternCount);
   }
 

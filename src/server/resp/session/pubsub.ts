@@ -32,6 +32,7 @@ const PUBLISH: OrderedCommand = {
   summary: "Sends a message to a channel's subscribers at all nodes",
   everywhere: "write",
   afterCommit: true,
+  asMessage: ([channel, message]) => [channel!, message!],
   run: ({ server }: Session, [channel, message]: Args, done: (reply: Reply) => void): void =>
     server.node.channels.publish(channel!, message!, done),
 };
@@ -43,6 +44,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
     name: "spublish",
     since: "7.0.0",
     summary: "Sends a message to a shard channel's subscribers at all nodes",
+    asMessage: ([channel, message]: Args) => [shardChannel(channel!), message!] as const,
     run: (session: Session, [channel, message]: Args, done: (reply: Reply) => void): void =>
       PUBLISH.run(session, [shardChannel(channel!), message!], done, 0),
   },
