@@ -6,7 +6,7 @@
 import type { GroupId } from "../../../core/ids.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { Numbered, Publication } from "../../../data/engine/state/publications.ts";
-import type { Sequence } from "./sequence/sequence.ts";
+import type { ChannelSequence } from "./sequence/sequence.ts";
 
 const MIB = 1024 * 1024;
 /** Beyond this the oldest messages are dropped, other than those that the sequence is working on. */
@@ -16,7 +16,7 @@ const MAX_SUBMITTED_BYTES = 256 * MIB;
 /** About what its objects take of the heap. */
 const BYTES_PER_MESSAGE = 512;
 
-export type OutboxSequence = Pick<Sequence, "submit" | "markOf" | "whenJoined" | "unbrokenSince">;
+export type OutboxSequence = Pick<ChannelSequence, "submit" | "markOf" | "whenJoined" | "unbrokenSince">;
 
 interface Kept extends Publication {
   readonly bytes: number;
