@@ -85,7 +85,10 @@ export class Channels implements ChannelsApi {
       ...context,
       timeout: context.joinTimeout,
       audience: {
-        deliver,
+        deliver: (channel, message, position) => {
+          this.#gatherStrays();
+          deliver(channel, message, position);
+        },
         after: (done) => this.#fanOut.after(done),
         miss: (count) => this.#miss(MISSED, count),
         isEmpty: () => this.#subscriptions.count === 0,

@@ -205,6 +205,19 @@ test("if both nodes that had a message restart, the third tells its subscribers"
   expect(room.at(survivor!)).toEqual([TOLD]);
 });
 
+test("a node that comes back under a new identity tells its subscribers before they hear more", () => {
+  const room = new Room({ nodes: 4 });
+  const { leader, followers } = room;
+  const [damaged] = followers;
+  room.publish(leader);
+  damaged!.store.damage();
+  for (let i = 0; i < 200; i++, room.pass(10)) room.send(leader);
+  const heard = room.at(damaged!);
+  const untold = heard.slice(0, heard.indexOf(TOLD));
+  expect(heard).toContain(TOLD);
+  expect(untold).toEqual(room.all.slice(0, untold.length));
+});
+
 test("a rolling restart interrupts no subscriber of the other nodes", () => {
   const room = new Room();
   for (let round = 0; round < 3; round++) {
