@@ -19,6 +19,7 @@ import type { Latency } from "../io/storage/latency.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
 import type { DatabaseCall, DatabaseWatch } from "../data/engine/database-call.ts";
 import type { ListenerCounts, OutsideFacts } from "../data/engine/state/scope.ts";
+import type { ChannelDelivery, Outlet } from "./network/channels/delivery.ts";
 import type { Position } from "../protocols/broadcast/messages.ts";
 import type { CatalogReader } from "./requests/catalog-reader-api.ts";
 import type { CatalogUser } from "./catalog/state.ts";
@@ -154,11 +155,19 @@ export interface NodeMetrics {
 
 /** Receives channel messages. None of these calls may throw. */
 export interface ChannelListener {
+  /** Messages wait a moment while this is congested. Without one, they never wait. */
+  readonly outlet?: Outlet | undefined;
   /**
    * `pattern`: the pattern that matched; null if subscribed by name. Do not modify the bytes. Notifications
-   * have no `position`.
+   * have no `position`. `delivery` shares encodings with the other listeners.
    */
-  onMessage(channel: Uint8Array, message: Uint8Array, pattern: Uint8Array | null, position?: Position): void;
+  onMessage(
+    channel: Uint8Array,
+    message: Uint8Array,
+    pattern: Uint8Array | null,
+    position: Position | undefined,
+    delivery: ChannelDelivery,
+  ): void;
   /**
    * Messages of this guarantee, or of `ALL_GUARANTEES`, may have been missed: this node was cut off.
    */

@@ -52,6 +52,8 @@ export function Messages({
     rate: String(PER_SECOND),
   } as const;
   const problem = useEvents("GET /v1/channels/listen", listens ? { query } : null, (event) => {
+    // `start` and `dropped` already show where messages are missing.
+    if (event.event === "gap") return;
     const row = { ...rowOf(event), at: Date.now() };
     setHeard((old) => [{ ...row, serial: (old[0]?.serial ?? 0) + 1 }, ...old.slice(0, KEPT - 1)]);
   });

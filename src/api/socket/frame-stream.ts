@@ -4,11 +4,13 @@
  */
 import type { Socket } from "node:net";
 import { CodecError } from "../../core/bytes.ts";
+import type { Bytes } from "../../core/encoding/pieces.ts";
 import { FrameQueue, maxPacketBytes } from "./frame-queue.ts";
 import { KIND, PREFACE, splitFrames } from "./packet.ts";
 import { PacketDecoder } from "./packet-decoder.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import { DirectWriter } from "./direct-writer.ts";
+import { takenBytesOf } from "./taken-bytes.ts";
 
 export interface FrameStreamOwner {
   /** A view of what was received: valid as long as it is held. */
@@ -54,11 +56,15 @@ export class FrameStream {
     return this.#queue.bytes + this.#socket.writableLength;
   }
 
+  get takenBytes(): number {
+    return takenBytesOf(this.#socket);
+  }
+
   get closed(): boolean {
     return this.#closed;
   }
 
-  send(frame: Uint8Array): void {
+  send(frame: Bytes): void {
     if (this.#closed) return;
     this.#queue.push(frame);
     if (this.#scheduled) return;

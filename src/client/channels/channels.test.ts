@@ -12,6 +12,7 @@ import {
   type Subscription,
   text,
 } from "../../entries/client.ts";
+import { MISSED } from "../../node/network/channels/guarantees.ts";
 import { ChannelSession } from "../../node/requests/channel-session.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../sim/world/network-faults.ts";
@@ -138,7 +139,7 @@ test("topics, patterns, schemas, and messages that cannot be read", async () => 
   expect(refused).toMatchObject({ reason: { code: "invalid-value" } });
   await pass(10);
   expect(heard).toEqual([1, "invalid", 2]);
-  await expect(db.words.publish("x".repeat(1 << 20))).rejects.toMatchObject({ code: "too-large" });
+  await expect(db.words.publish("x".repeat(50 << 20))).rejects.toMatchObject({ code: "too-large" });
   expect(() => db.chat.topic(undefined as never)).toThrow("A topic must be");
   expect(() => db.chat.subscribe({ match: "*" } as never)).toThrow("did you mean pattern");
   // @ts-expect-error Rumors have no order to choose.
@@ -269,6 +270,20 @@ test("a slow reader and a slow connection get gaps, and the newest messages", as
   await run(db.plain.publish(52));
   await pass(10);
   expect(heard).toEqual(["overflow", 49, 50, "overflow", 52]);
+});
+
+test("large messages in a row are no gap, and missed ones are", async () => {
+  const { story, run, pass } = scene();
+  const { db } = await clientAt(story, "n1");
+  const words = db.words.subscribe();
+  await run(words.started());
+  const { channels } = story.host("n1").node!;
+  for (let i = 0; i < 3; i++) channels.tellHere(Buffer.from("plain"), Buffer.alloc(5 << 20, "x"));
+  channels.interruptHere("", MISSED);
+  await pass(500);
+  const kinds: unknown[] = [];
+  for (let i = 0; i < 4; i++) kinds.push((await run(words.next())).value?.kind);
+  expect(kinds).toEqual(["message", "message", "message", "gap"]);
 });
 
 soakTest("waiting messages and subscriptions are limited, and the client goes on", async () => {

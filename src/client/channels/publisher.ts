@@ -10,6 +10,7 @@ import { MAX_LIST_LENGTH, type MessagePosition, type Refusal } from "../../api/w
 import { LruMap } from "../../core/algorithms/bounded-maps.ts";
 import { type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
+import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { abortError, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import { MAX_TIMEOUT_MS } from "../calls/caller.ts";
@@ -24,8 +25,8 @@ interface Pending {
   settle(outcome: number | Error): void;
 }
 
-/** No channel takes more, name included. */
-const MAX_MESSAGE_BYTES = 1 << 20;
+/** A larger message leaves alone. */
+const BATCH_BYTES = 1 << 20;
 const MAX_PENDING = 16_384;
 const MAX_PENDING_BYTES = 64 << 20;
 const RETRY_MS = 50;
@@ -164,8 +165,9 @@ class Publisher implements ConnectionUser {
 
   #fill(pending: Pending, message: Uint8Array): void {
     if (!this.#pending.has(pending)) return;
-    if (pending.channel.length + message.length > MAX_MESSAGE_BYTES) {
-      pending.settle(publishError("too-large", "A message with its channel's name has at most 1 MiB."));
+    // The node knows the limit, but a frame must get there.
+    if (pending.channel.length + message.length > MAX_OPERATION_BYTES) {
+      pending.settle(publishError("too-large", "The message is larger than any value."));
       return;
     }
     pending.message = message;
@@ -209,9 +211,10 @@ class Publisher implements ConnectionUser {
     const batch: Pending[] = [];
     let bytes = 0;
     for (const pending of this.#pending) {
-      if (pending.message === null || batch.length === MAX_LIST_LENGTH || bytes >= MAX_MESSAGE_BYTES) break;
-      batch.push(pending);
+      if (pending.message === null || batch.length === MAX_LIST_LENGTH) break;
       bytes += bytesOf(pending);
+      if (bytes > BATCH_BYTES && batch.length > 0) break;
+      batch.push(pending);
     }
     return batch;
   }

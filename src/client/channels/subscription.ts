@@ -14,7 +14,10 @@ export interface SubscribeOptions {
   readonly pattern?: string;
   /** Ends the subscription: a definite `aborted`. */
   readonly signal?: AbortSignalLike;
-  /** Approximate buffer limit. Beyond it, the oldest messages are replaced by a gap. Default 8 MiB. */
+  /**
+   * Approximate buffer limit. Beyond it, the oldest messages are replaced by a gap. Default: 8 MiB, and room for
+   * four of the largest message so far.
+   */
   readonly bufferBytes?: number;
 }
 
@@ -25,8 +28,8 @@ export type ChannelEvent<T> =
   | { readonly kind: "invalid"; readonly topic: string | undefined; readonly error: InvalidValueError }
   /**
    * Messages may be missing here. The subscription is already live again, so state read after this event
-   * includes everything missed. `interrupted`: the node was lost or cut off. `overflow`: messages came too
-   * fast.
+   * includes everything missed. `interrupted`: the node was lost, cut off or behind. `overflow`: messages came
+   * too fast.
    */
   | { readonly kind: "gap"; readonly reason: GapReason };
 
@@ -69,7 +72,8 @@ const DONE = { done: true, value: undefined } as const;
 export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, undefined, undefined> {
   readonly #connection: ChannelConnection;
   readonly #source: Source<T>;
-  readonly #limit: number;
+  readonly #limit: number | undefined;
+  #largest = 0;
   readonly #buffer = new LinkedQueue<Buffered<T>>();
   #bytes = 0;
   /** Events before the first of the buffer were dropped. */
@@ -103,8 +107,8 @@ export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, u
   #stopListening = (): void => undefined;
 
   constructor(connection: ChannelConnection, source: Source<T>, options: SubscribeOptions) {
-    const { signal, bufferBytes = DEFAULT_BUFFER_BYTES } = options;
-    if (!(bufferBytes > 0 && Number.isFinite(bufferBytes)))
+    const { signal, bufferBytes } = options;
+    if (bufferBytes !== undefined && !(bufferBytes > 0 && Number.isFinite(bufferBytes)))
       throw new KvorumError("bad-request", "bufferBytes is a finite number above 0.");
     this.#connection = connection;
     this.#source = source;
@@ -120,9 +124,8 @@ export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, u
   }
 
   /**
-   * Resolves once a node has confirmed the subscription. From then on, every message that the node delivers
-   * is received or reported as a gap. A message that never reaches the node causes no gap: see
-   * docs/guides/channels.md.
+   * Resolves once a node has confirmed the subscription. From then on, every message is received in order, or
+   * a gap stands in its place.
    */
   started(): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -208,7 +211,9 @@ export class Subscription<T> implements AsyncIterableIterator<ChannelEvent<T>, u
     this.#buffer.add({ event, bytes, before: null, behind: null });
     this.#bytes += bytes;
     this.#serve();
-    while (this.#bytes > this.#limit && this.#buffer.size > 1) {
+    this.#largest = Math.max(this.#largest, size);
+    const limit = this.#limit ?? DEFAULT_BUFFER_BYTES + 4 * this.#largest;
+    while (this.#bytes > limit && this.#buffer.size > 1) {
       this.#take();
       this.#hasOverflowed = true;
     }

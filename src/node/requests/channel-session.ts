@@ -10,7 +10,8 @@ import {
   type PublicationOutcome,
   type Refusal,
 } from "../../api/wire/channel-messages.ts";
-import { binaryString } from "../../core/bytes.ts";
+import { binaryString, ByteWriter } from "../../core/bytes.ts";
+import { type Bytes, joined, partsOf, Pieces } from "../../core/encoding/pieces.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { Failure } from "../../core/reply.ts";
@@ -18,13 +19,20 @@ import type { TimerHandle } from "../../core/world.ts";
 import { refuseGlobs } from "../../data/engine/arguments/glob.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
 import type { ChannelListener, Channels } from "../api.ts";
-import { ALL_GUARANTEES, GUARANTEES, guaranteeOf, isBestEffort } from "../network/channels/guarantees.ts";
+import { concerns, type Outlet } from "../network/channels/delivery.ts";
+import { ALL_GUARANTEES, guaranteeOf, isBestEffort } from "../network/channels/guarantees.ts";
 
 export interface ChannelSessionHost {
   readonly channels: Channels;
   send(notice: Uint8Array): void;
+  /** Sends a notice of the type `message`, whose pieces other sessions share. Default: `send`. */
+  sendMessage?(notice: Bytes): void;
   /** Bytes that wait to be sent to the client. */
   unsentBytes(): number;
+  /** Grows with what the client has read. Without it, messages never wait for this client. */
+  takenBytes?(): number;
+  /** Whether the client gets more messages than its user's rate allows. */
+  isFlooded?(): boolean;
   /** Why the client does not have this role now, in that keyspace or else in all; null: it has. */
   refusal(role: "read" | "write", keyspace?: string): "unauthenticated" | "forbidden" | "no-leader" | null;
   /** The client's grants for channels, which count where `refusal` says `forbidden`. Default: none. */
@@ -46,11 +54,44 @@ const MAX_SUBSCRIPTIONS = 10_000;
  * a gap.
  */
 const MAX_UNSENT_BYTES = 8 << 20;
+/** From here on a message is cheaper shared than copied. */
+const SHARED_BYTES = 32 * 1024;
+const NO_BYTES = new Uint8Array(0);
 /** The role is checked with each message, and this often while there are none. */
 const RECHECK_MS = 2_000;
 
+/** Encodes something that ends with `tail` and its length, and does not copy a large tail. */
+export function encodeAround(tail: Bytes, encode: (tail: Uint8Array) => Uint8Array): Bytes {
+  if (tail.length < SHARED_BYTES) return encode(joined(tail));
+  const head = new ByteWriter(64);
+  // The last byte is the length 0.
+  head.raw(encode(NO_BYTES).subarray(0, -1));
+  head.varint(tail.length);
+  return new Pieces([head.finish(), ...partsOf(tail)]);
+}
+
+class SessionOutlet implements Outlet {
+  readonly congestedAt = MAX_UNSENT_BYTES / 4;
+  readonly isShared = false;
+  isClosed = false;
+  readonly #host: ChannelSessionHost;
+
+  constructor(host: ChannelSessionHost) {
+    this.#host = host;
+  }
+
+  get unsentBytes(): number {
+    return this.isClosed ? 0 : this.#host.unsentBytes();
+  }
+
+  get takenBytes(): number {
+    return this.#host.takenBytes!();
+  }
+}
+
 export class ChannelSession {
   readonly #host: ChannelSessionHost;
+  readonly #outlet: SessionOutlet | undefined;
   /** By id. */
   readonly #subscriptions = new Map<
     number,
@@ -62,6 +103,7 @@ export class ChannelSession {
 
   constructor(host: ChannelSessionHost) {
     this.#host = host;
+    this.#outlet = host.takenBytes && new SessionOutlet(host);
   }
 
   /** Throws `CodecError`, and does nothing, if the request is malformed. `done`: it is no longer held. */
@@ -86,6 +128,7 @@ export class ChannelSession {
   }
 
   close(): void {
+    if (this.#outlet !== undefined) this.#outlet.isClosed = true;
     for (const id of this.#subscriptions.keys()) this.#unsubscribe(id);
   }
 
@@ -167,31 +210,25 @@ export class ChannelSession {
   }
 
   #listener(id: number, name: Uint8Array, isPattern: boolean): ChannelListener {
-    const own = guaranteeOf(name);
-    const isReliable = !isBestEffort(own);
+    const isReliable = !isBestEffort(guaranteeOf(name));
     return {
+      outlet: this.#outlet,
       onMessage: (channel, message, _pattern, position) => {
         const hearsAll = this.#host.refusal("read") === null;
         const refusal = hearsAll ? null : this.#refusal("read", name, isPattern);
         const isByGrant = !hearsAll && refusal === null && keyspaceOfChannel(name) === null;
         if (isByGrant && this.#host.grants?.mayHear(channel, message) !== true) return;
         if (refusal !== null) this.#end(id, refusal);
-        else if (this.#host.unsentBytes() > MAX_UNSENT_BYTES)
+        else if (this.#host.unsentBytes() > MAX_UNSENT_BYTES || this.#host.isFlooded?.() === true)
           this.#end(id, refusalWith("overloaded", "The connection is too slow for the channel's messages."));
-        else
-          this.#send({ type: "message", id, channel, message, position: (isReliable && position) || null });
+        else this.#sendMessage(id, channel, message, (isReliable && position) || null);
       },
       onInterrupted: (kind) => {
         // Patterns are told of every guarantee, but those of the typed client begin with their own.
-        if (kind !== own && GUARANTEES.some((other) => other === kind)) return;
+        if (!concerns(kind, name)) return;
         // After `behind` a client subscribes here again, after `no-leader` at another node.
-        this.#end(
-          id,
-          refusalWith(
-            kind === ALL_GUARANTEES ? "no-leader" : "behind",
-            "The node was cut off from the others.",
-          ),
-        );
+        const code = kind === ALL_GUARANTEES ? "no-leader" : "behind";
+        this.#end(id, refusalWith(code, "The node may have missed messages."));
       },
     };
   }
@@ -233,6 +270,14 @@ export class ChannelSession {
     if (this.#subscriptions.size > 0 || this.#recheck === null) return;
     this.#recheck.cancel();
     this.#recheck = null;
+  }
+
+  #sendMessage(id: number, channel: Uint8Array, bytes: Uint8Array, position: MessagePosition | null): void {
+    const notice = encodeAround(bytes, (message) =>
+      encodeChannelNotice({ type: "message", id, channel, message, position }),
+    );
+    if (this.#host.sendMessage === undefined) this.#host.send(joined(notice));
+    else this.#host.sendMessage(notice);
   }
 
   #send(notice: ChannelNotice): void {

@@ -92,16 +92,19 @@ export class NodeTransport implements ClientTransport {
   channels(_node: NodeId, listener: ChannelLinkListener): void {
     let isOpen = true;
     let unsentBytes = 0;
+    let takenBytes = 0;
     const session = new ChannelSession({
       channels: this.#node.channels,
       send: (notice) => {
         unsentBytes += notice.length;
         this.#clock.defer(() => {
           unsentBytes -= notice.length;
+          takenBytes += notice.length;
           if (isOpen) listener.onNotice(notice);
         });
       },
       unsentBytes: () => unsentBytes,
+      takenBytes: () => takenBytes,
       refusal: () => null,
     });
     const close = (): void => {

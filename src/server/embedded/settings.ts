@@ -205,7 +205,10 @@ export interface NodeSettings {
     readonly maxCommandBytes?: Size;
     /** Unsent replies at which a client is disconnected. Default: 268435456. */
     readonly maxOutputBytes?: Size;
-    /** Unsent messages at which a subscriber to channels is disconnected. Default: 33554432. */
+    /**
+     * Unsent messages beyond which a subscriber to channels is disconnected by the next one. One that reads
+     * in time does not get there. Default: 33554432.
+     */
     readonly maxSubscriberBytes?: Size;
     /**
      * Buffers of all clients together. Beyond it, the client with the largest buffer is disconnected.

@@ -17,15 +17,20 @@ export const STREAM_HEADERS = {
   "x-accel-buffering": "no",
 };
 
-/** Takes the response over from Fastify. */
-export function beginStream(reply: FastifyReply): ServerResponse {
+/**
+ * Takes the response over from Fastify. By default the connection closes with the stream, so that it does not delay
+ * the endpoint's shutdown.
+ */
+export function beginStream(
+  reply: FastifyReply,
+  connection: "close" | "keep-alive" = "close",
+): ServerResponse {
   reply.hijack();
   const { raw } = reply;
   for (const [name, value] of Object.entries(reply.getHeaders()))
     if (value !== undefined) raw.setHeader(name, value);
   raw.setHeader("x-content-type-options", "nosniff");
-  // Close the connection with the stream, so that it does not delay the endpoint's shutdown.
-  raw.setHeader("connection", "close");
+  raw.setHeader("connection", connection);
   return raw.writeHead(200, STREAM_HEADERS);
 }
 

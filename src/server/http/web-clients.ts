@@ -9,6 +9,8 @@ import { type WebSocket, WebSocketServer } from "ws";
 import type { FrameStreamOwner } from "../../api/socket/frame-stream.ts";
 import { CLOSE_CODES, loginOf, WEB_PATH, WEB_PROTOCOL } from "../../api/wire/web.ts";
 import { Failure } from "../../core/reply.ts";
+import { takenBytesOf } from "../../api/socket/taken-bytes.ts";
+import { type Bytes, partsOf } from "../../core/encoding/pieces.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
@@ -107,7 +109,7 @@ export function serveWebClients(
     const access = () => security.access(principal, address);
     const { host: name, origin } = request.headers;
     const who = { peer, address, access, throttle: quota?.throttle, dataOnly: !guard.isOwn(origin, name) };
-    clients.add(new AttachedClient(host, who, (owner) => new FrameSocket(socket, owner)));
+    clients.add(new AttachedClient(host, who, (owner) => new FrameSocket(socket, request.socket, owner)));
     socket.resume();
   };
 
@@ -168,9 +170,11 @@ function answerWithoutUpgrade(
 
 class FrameSocket implements ClientStream {
   readonly #socket: WebSocket;
+  readonly #raw: Duplex;
   readonly #owner: FrameStreamOwner;
 
-  constructor(socket: WebSocket, owner: FrameStreamOwner) {
+  constructor(socket: WebSocket, raw: Duplex, owner: FrameStreamOwner) {
+    this.#raw = raw;
     this.#socket = socket;
     this.#owner = owner;
     socket.on("message", (data, isBinary) => {
@@ -187,9 +191,15 @@ class FrameSocket implements ClientStream {
     return this.#socket.bufferedAmount;
   }
 
-  send(frame: Uint8Array): void {
+  get takenBytes(): number {
+    return takenBytesOf(this.#raw);
+  }
+
+  send(frame: Bytes): void {
+    const parts = partsOf(frame);
     // Without a callback, a socket that is closing would throw; that it closes is told elsewhere.
-    this.#socket.send(frame, () => this.#owner.onDrain());
+    for (const [at, part] of parts.entries())
+      this.#socket.send(part, { fin: at === parts.length - 1 }, () => this.#owner.onDrain());
   }
 
   pause(): void {

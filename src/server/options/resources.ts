@@ -55,7 +55,7 @@ export const limits = z.strictObject({
   maxSubscriberBytes: byteCount(
     DEFAULT_RESP_OPTIONS.maxSubscriberBytes,
     64 * KIB,
-    "Unsent messages at which a subscriber to channels is disconnected.",
+    "Unsent messages beyond which a subscriber to channels is disconnected by the next one. One that reads in time does not get there.",
   ),
   maxBufferedBytes: byteCount(
     DEFAULT_RESP_OPTIONS.maxBufferedBytes,

@@ -46,7 +46,7 @@ import type { Recipient } from "./recipient.ts";
 import type { Command, LoginCommand, ReplyMode, ServerContext, SubscriptionCommand } from "./session.ts";
 import { deferredSubcommand } from "./subcommands.ts";
 import { notForSubscribers, Subscriber } from "./subscriber.ts";
-import { Answer, LaterSlot, Marker } from "./slots.ts";
+import { Answer, LaterSlot, Marker, type Slot } from "./slots.ts";
 import { SlotQueue } from "./slot-queue.ts";
 import type { Tracker } from "./tracking/tracker.ts";
 import { Window } from "./window.ts";
@@ -81,6 +81,8 @@ import { Unconfirmed } from "../security/unconfirmed.ts";
 import type { UserQuota } from "../security/quotas.ts";
 import type { Throttle } from "../security/throttle.ts";
 import { SubscriberAccess } from "./subscriber-access.ts";
+import { SubscriberOutput } from "./subscriber-output.ts";
+import { Span } from "./message-runs.ts";
 import { giveUpBehind } from "./silent-shards.ts";
 import { asTryAgain } from "./try-again.ts";
 
@@ -141,6 +143,7 @@ export class RespConnection implements MultiClient {
 
   readonly subscriber: Subscriber;
   readonly subscriberAccess: SubscriberAccess = new SubscriberAccess(this);
+  readonly subscriberOutput: SubscriberOutput;
   readonly scriptCalls = new ScriptCalls();
   readonly blocked = new Blocked();
   readonly keptLocks: KeptLocks;
@@ -189,12 +192,8 @@ export class RespConnection implements MultiClient {
     this.local = `${socket.localAddress ?? "?"}:${socket.localPort ?? 0}`;
     this.#parser = new RequestParser(this.#limits, this);
     this.#intake = new Intake(this, server.shared.pause);
-    this.subscriber = new Subscriber(server.node.channels, {
-      push: (pushes, channel, message) => {
-        if (this.subscriberAccess.admits(channel, message) && !this.isDismissed) this.hear(pushes);
-      },
-      dismiss: (reason) => this.dismiss(reason),
-    });
+    this.subscriberOutput = new SubscriberOutput(this, socket, this.#slots);
+    this.subscriber = new Subscriber(server.node.channels, this.subscriberOutput, (why) => this.dismiss(why));
     this.keptLocks = new KeptLocks(server.node);
     this.#window = new Window(server.options.maxPipelinedBytes, () => this.outputBytes, server.shared.load);
     this.order = new CommandOrder(this.#window);
@@ -251,7 +250,7 @@ export class RespConnection implements MultiClient {
   }
 
   get outputBytes(): number {
-    return this.#replyBytes + this.#socket.writableLength;
+    return this.#replyBytes + this.subscriberOutput.queuedBytes + this.#socket.writableLength;
   }
 
   get roomForReplies(): number {
@@ -592,9 +591,14 @@ export class RespConnection implements MultiClient {
     const { stats } = this.server;
     const writer = this.#writer;
     const slots = this.#slots;
+    this.subscriberOutput.reclaim();
     while (this.#socket.writableLength < WRITE_BYTES) {
       let slot = slots.first;
       if (slot === undefined || !slot.answered) break;
+      if (slot instanceof Span) {
+        if (this.subscriberOutput.write(this.#output)) continue;
+        break;
+      }
       const { throttle } = this;
       let pushed = 0;
       do {
@@ -608,7 +612,7 @@ export class RespConnection implements MultiClient {
         slots.shift();
         this.#replyBytes -= slot.bytes;
         slot = slots.first;
-      } while (slot !== undefined && slot.answered && writer.length < WRITE_BYTES);
+      } while (slot?.answered === true && !(slot instanceof Span) && writer.length < WRITE_BYTES);
       stats.bytesOut += writer.length;
       if (pushed > 0) throttle?.onPushed(pushed);
       if (writer.length > pushed) throttle?.onSent(writer.length - pushed);
@@ -683,6 +687,7 @@ export class RespConnection implements MultiClient {
     this.#parser.stop();
     this.order.stop();
     this.#intake.dropHeld();
+    this.subscriberOutput.dropFrom(operation);
     this.#slots.dropFrom(operation);
     this.#scheduleFlush();
   }
@@ -698,6 +703,7 @@ export class RespConnection implements MultiClient {
     this.#parser.stop();
     this.order.stop();
     this.blocked.stop();
+    this.subscriberOutput.close();
     this.#slots.clear();
     this.server.stats.bufferedBytes -= this.#reportedBytes;
     this.#reportedBytes = 0;
@@ -709,7 +715,7 @@ export class RespConnection implements MultiClient {
     if (this.#closed) return;
     const { options, stats } = this.server;
     const unsent = this.outputBytes;
-    const buffered = this.inputBytes + unsent + this.#multi.bytes;
+    const buffered = this.inputBytes + unsent - this.subscriberOutput.sharedBytes + this.#multi.bytes;
     stats.bufferedBytes += buffered - this.#reportedBytes;
     this.#reportedBytes = buffered;
     if (unsent > options.maxOutputBytes) {
@@ -777,14 +783,21 @@ export class RespConnection implements MultiClient {
     if (this.#slots.length === 1) this.#scheduleFlush();
   }
 
+  /** Messages whose bytes `subscriberOutput` counts. */
+  enqueue(slot: Slot): void {
+    this.#slots.push(slot);
+    if (this.#slots.length === 1) this.#scheduleFlush();
+    this.#settle();
+  }
+
   hear(message: Output): void {
-    if (this.#closed) return;
+    if (!this.subscriberOutput.hasRoom()) return;
     this.reply(message);
-    this.#limitPushes();
+    this.#settle();
   }
 
   pushAfterReads(message: Pushes, target: Recipient): void {
-    if (this.#closed) return;
+    if (!this.subscriberOutput.hasRoom()) return;
     const bytes = replyBytes(message);
     const slot =
       target === this
@@ -793,22 +806,6 @@ export class RespConnection implements MultiClient {
     this.#slots.pushBeforeBlocked(slot);
     this.#replyBytes += bytes;
     this.#scheduleFlush();
-    this.#limitPushes();
-  }
-
-  #limitPushes(): void {
-    if (this.quota?.throttle.isFlooded === true) {
-      this.server.stats.slowSubscribersClosed++;
-      this.kill("its user gets more messages than bytesPerSecond allows");
-      return;
-    }
-    const limit = this.server.options.maxSubscriberBytes;
-    const unsent = this.outputBytes;
-    if (unsent <= limit) {
-      this.#settle();
-      return;
-    }
-    this.server.stats.slowSubscribersClosed++;
-    this.kill(`${unsent} bytes of messages wait for it (limit maxSubscriberBytes, ${limit})`);
+    this.#settle();
   }
 }

@@ -6,6 +6,7 @@ import { Socket } from "node:net";
 import type { Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
+import type { Outlet } from "../../node/network/channels/delivery.ts";
 import type { Principal } from "../security/security.ts";
 import type { RespConnection } from "./connection.ts";
 import { ARGUMENT_OVERHEAD } from "../options/heap.ts";
@@ -21,7 +22,12 @@ export interface LocalClient {
   /** Ends the wait for the replies. */
   readonly signal: AbortSignal;
   /** Takes the messages of a subscription, which gets a reply only when it fails or ends. */
-  readonly hear?: (message: readonly Reply[]) => void;
+  readonly listener?: LocalListener | undefined;
+}
+
+export interface LocalListener extends Pick<Outlet, "unsentBytes" | "takenBytes"> {
+  /** All listeners of a message get the same array. */
+  hear(message: readonly Reply[]): void;
 }
 
 /** Hands replies over as they are, so that a large one is never encoded. */
@@ -51,10 +57,12 @@ const DISCONNECTED = failureReply(
 
 /** Resolves with one reply for each command. */
 export function runLocally(
-  { commands, principal, address, signal, hear }: LocalClient,
+  { commands, principal, address, signal, listener }: LocalClient,
   connect: (socket: Socket, writer: ReplyWriter) => RespConnection,
 ): Promise<readonly Reply[]> {
   const socket = Object.defineProperty(new Socket(), "remoteAddress", { value: address });
+  // A dismissed connection ends its socket, which would wait for ever to be connected first.
+  socket._final = () => socket.destroy();
   return new Promise<readonly Reply[]>((done) => {
     const replies: Reply[] = [];
     let bytes = 0;
@@ -62,7 +70,7 @@ export function runLocally(
       done(commands.map((_, i) => (i < replies.length ? replies[i]! : rest)));
     const take = (reply: Output): void => {
       if (reply instanceof Pushes) {
-        for (const message of reply.messages) hear?.(message);
+        for (const message of reply.messages) listener?.hear(message);
         return;
       }
       // All replies are held until the last one.
@@ -75,6 +83,7 @@ export function runLocally(
     // The HTTP request has waited for its turn, which is enough for one command.
     if (commands.length > 1) connection.quota = connection.server.security.quotaOf(principal);
     connection.name = "http";
+    connection.subscriberOutput.onward = listener ?? null;
     // Later HTTP reads have to see what it writes.
     connection.callOptions = optionsByConsistency(undefined);
     socket.once("close", () => end(DISCONNECTED));

@@ -12,7 +12,6 @@ import {
   type TestClient,
 } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
-import { Subscriber } from "./subscriber.ts";
 
 let node: FakeNode;
 let running: RunningServer;
@@ -144,13 +143,6 @@ describe("a subscriber", () => {
     expect(
       await client.pipeline(["PING"], ["SUBSCRIBE", "a"], ["PING"], ["UNSUBSCRIBE", "a"], ["PING"]),
     ).toEqual(["+PONG", ["subscribe", "a", 1], ["pong", ""], ["unsubscribe", "a", 0], "+PONG"]);
-  });
-
-  test("is disconnected when it may have missed messages of a reliable channel", () => {
-    const killed: string[] = [];
-    const subscriber = new Subscriber(node.channels, { push() {}, dismiss: (reason) => killed.push(reason) });
-    subscriber.onInterrupted("total");
-    expect(killed).toEqual(["it may have missed messages of total channels, as this node was cut off"]);
   });
 
   test("that does not read is disconnected at its limit, and counted", async () => {

@@ -14,9 +14,11 @@ import { Failovers } from "./failovers.ts";
 import { HashSnapshots } from "./hash-snapshots.ts";
 import { ClientPause } from "./pause.ts";
 import { StrandedClients } from "./stranded.ts";
+import { WriteTurns } from "./write-turns.ts";
 import type { Load } from "./window.ts";
 
 export class Shared {
+  readonly writeTurns = new WriteTurns();
   readonly options: RespOptions;
   readonly load: Load;
   readonly pause = new ClientPause();

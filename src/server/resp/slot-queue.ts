@@ -17,6 +17,10 @@ export class SlotQueue {
     return this.#first;
   }
 
+  get last(): Slot | undefined {
+    return this.#last;
+  }
+
   get hasUnanswered(): boolean {
     return this.#before(({ answered }) => !answered).count < this.#length;
   }

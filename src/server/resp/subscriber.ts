@@ -2,20 +2,17 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { ChannelListener, Channels } from "../../node/api.ts";
+import type { ChannelDelivery, Outlet } from "../../node/network/channels/delivery.ts";
+import { ALL_GUARANTEES } from "../../node/network/channels/guarantees.ts";
 import { shardChannel, shardChannelName } from "../../data/commands/shard-channels.ts";
 import type { CommandFacts } from "./command-facts.ts";
+import { type MessageForm, OF_CHANNEL, OF_SHARD_CHANNEL } from "./message-runs.ts";
 import { bulk } from "./values.ts";
 import { Pushes } from "./writer.ts";
 
-interface Client {
-  push(pushes: Pushes, channel: Uint8Array, message: Uint8Array): void;
-  /** Disconnects once the commands under way are answered. No message follows. */
-  dismiss(reason: string): void;
+interface MessageOutput extends Outlet {
+  push(delivery: ChannelDelivery, form: MessageForm): void;
 }
-
-const MESSAGE = bulk("message");
-const PATTERN_MESSAGE = bulk("pmessage");
-const SHARD_MESSAGE = bulk("smessage");
 
 /** Names processed per event loop turn, so that a client with many does not block others. */
 const NAMES_PER_TURN = 1000;
@@ -25,6 +22,8 @@ type KindName = "channel" | "pattern" | "shard";
 /** A client's subscriptions of one kind. */
 interface Kind {
   readonly names: Set<string>;
+  /** Names that are being unsubscribed over several turns. Their messages would follow the confirmation. */
+  leaving: Set<string> | null;
   readonly began: Uint8Array;
   readonly ended: Uint8Array;
   begin(name: Uint8Array): void;
@@ -32,15 +31,19 @@ interface Kind {
 }
 
 export class Subscriber implements ChannelListener {
-  readonly #client: Client;
+  readonly outlet: MessageOutput;
+  readonly #dismiss: (reason: string) => void;
   readonly #kinds: Readonly<Record<KindName, Kind>>;
   #count = 0;
   #closed = false;
 
-  constructor(channels: Channels, client: Client) {
-    this.#client = client;
+  /** `dismiss` disconnects once the commands under way are answered. No message follows. */
+  constructor(channels: Channels, outlet: MessageOutput, dismiss: (reason: string) => void) {
+    this.outlet = outlet;
+    this.#dismiss = dismiss;
     const named: Kind = {
       names: new Set(),
+      leaving: null,
       began: bulk("subscribe"),
       ended: bulk("unsubscribe"),
       begin: (name) => channels.subscribe(name, this),
@@ -48,18 +51,23 @@ export class Subscriber implements ChannelListener {
     };
     const patterned: Kind = {
       names: new Set(),
+      leaving: null,
       began: bulk("psubscribe"),
       ended: bulk("punsubscribe"),
       begin: (pattern) => channels.subscribePattern(pattern, this),
       end: (pattern) => channels.unsubscribePattern(pattern, this),
     };
     const shardListener: ChannelListener = {
-      onMessage: (channel, message) =>
-        client.push(new Pushes([[SHARD_MESSAGE, shardChannelName(channel), message]]), channel, message),
+      outlet,
+      onMessage: (channel, _message, _pattern, _position, delivery) => {
+        if (sharded.leaving?.has(binaryString(shardChannelName(channel))) !== true)
+          outlet.push(delivery, OF_SHARD_CHANNEL);
+      },
       onInterrupted: (guarantee) => this.onInterrupted(guarantee),
     };
     const sharded: Kind = {
       names: new Set(),
+      leaving: null,
       began: bulk("ssubscribe"),
       ended: bulk("sunsubscribe"),
       begin: (name) => channels.subscribe(shardChannel(name), shardListener),
@@ -108,6 +116,7 @@ export class Subscriber implements ChannelListener {
       const key = binaryString(name);
       if (!kind.names.has(key)) {
         kind.names.add(key);
+        kind.leaving?.delete(key);
         this.#count++;
         kind.begin(name);
       }
@@ -123,26 +132,31 @@ export class Subscriber implements ChannelListener {
       done(new Pushes([[kind.ended, null, this.#countWith(kind)]]));
       return;
     }
+    const left = this.#leave(kind, wanted.map(binaryString));
     this.#confirm(wanted, done, (name) => {
-      if (kind.names.delete(binaryString(name))) {
-        this.#count--;
-        kind.end(name);
-      }
+      const key = binaryString(name);
+      if (kind.names.delete(key)) this.#count--;
+      left(key);
       return [kind.ended, name, this.#countWith(kind)];
     });
   }
 
   clear(): void {
     this.#count = 0;
-    for (const { names, end } of Object.values(this.#kinds)) {
-      const left = [...names];
-      names.clear();
-      inTurns(
-        left,
-        (name) => end(binaryBytes(name)),
-        () => undefined,
-      );
+    for (const kind of Object.values(this.#kinds)) {
+      const names = [...kind.names];
+      kind.names.clear();
+      inTurns(names, this.#leave(kind, names), () => undefined);
     }
+  }
+
+  /** Silences the names at once. The result ends the subscription of one, unless it was renewed meanwhile. */
+  #leave(kind: Kind, names: readonly string[]): (name: string) => void {
+    for (const name of names) (kind.leaving ??= new Set()).add(name);
+    return (name) => {
+      if (kind.leaving?.delete(name) === true) kind.end(binaryBytes(name));
+      if (kind.leaving?.size === 0) kind.leaving = null;
+    };
   }
 
   close(): void {
@@ -150,15 +164,20 @@ export class Subscriber implements ChannelListener {
     this.clear();
   }
 
-  onMessage(channel: Uint8Array, message: Uint8Array, pattern: Uint8Array | null): void {
-    const heard =
-      pattern === null ? [MESSAGE, channel, message] : [PATTERN_MESSAGE, pattern, channel, message];
-    this.#client.push(new Pushes([heard]), channel, message);
+  onMessage(
+    channel: Uint8Array,
+    _message: Uint8Array,
+    pattern: Uint8Array | null,
+    _position: unknown,
+    delivery: ChannelDelivery,
+  ): void {
+    const { leaving } = pattern === null ? this.#kinds.channel : this.#kinds.pattern;
+    if (leaving?.has(binaryString(pattern ?? channel)) !== true) this.outlet.push(delivery, OF_CHANNEL);
   }
 
   /** RESP cannot signal an interruption, so disconnect: clients know how to recover from that. */
-  onInterrupted(guarantee: string): void {
-    this.#client.dismiss(`it may have missed messages of ${guarantee} channels, as this node was cut off`);
+  onInterrupted(kind: string): void {
+    this.#dismiss(`it may have missed messages (${kind === ALL_GUARANTEES ? "this node is cut off" : kind})`);
   }
 
   /** Redis counts shard channels apart from the others. */

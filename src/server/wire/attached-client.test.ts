@@ -9,6 +9,7 @@ import {
   encodeClientMessage,
   type NodeMessage,
 } from "../../api/wire/messages.ts";
+import { joined } from "../../core/encoding/pieces.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { SEEN_ELSEWHERE } from "../../core/replication/seen.ts";
 import type { Failure } from "../../core/reply.ts";
@@ -349,7 +350,8 @@ test("a throttled client gets a heartbeat every second, which does not count aga
   const host = { node, log, limits: {}, stats: { commands: 0 } } as unknown as AttachedHost;
   const client = new AttachedClient(host, { peer: "", address: "", access: () => null, throttle }, () => ({
     unsentBytes: 0,
-    send: (frame) => void sent.push(decodeNodeMessage(frame)),
+    takenBytes: 0,
+    send: (frame) => void sent.push(decodeNodeMessage(joined(frame))),
     pause: ignore,
     resume: ignore,
     close: ignore,
@@ -391,4 +393,22 @@ test("messages far over a user's rate end its typed and Redis subscriptions, but
   );
   expect(notices.at(-1)).toMatchObject({ type: "ended", code: "overloaded" });
   expect(running.server.stats.slowSubscribersClosed).toBe(1);
+});
+
+test("a client that reads gets large messages in a row, each as it was", async () => {
+  const client = await attach();
+  const name = Buffer.from("news");
+  const body = encodeChannelRequest({ type: "subscribe", id: 300, name, isPattern: false });
+  client.send({ type: "channels", body });
+  await client.until(() => client.received.length === 1);
+  const messages = [1, 2, 3].map((fill) => Buffer.alloc(16 << 20, fill));
+  for (const message of messages) node.channels.tellHere(name, message);
+  const isSame = (received: NodeMessage, at: number): boolean => {
+    const notice = received.type === "channels" ? decodeChannelNotice(received.body) : null;
+    return notice?.type === "message" && notice.id === 300 && messages[at]!.equals(notice.message);
+  };
+  await client.until(() => client.received.length >= 3);
+  expect(client.received.slice(1, 3).map(isSame)).toEqual([true, true]);
+  await client.until(() => client.received.length === 4);
+  expect(isSame(client.received[3]!, 2)).toBe(true);
 });

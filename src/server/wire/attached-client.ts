@@ -8,7 +8,6 @@
 import type { FasterNodes } from "../../api/transport.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { FrameStreamOwner } from "../../api/socket/frame-stream.ts";
-import { decodeChannelNotice } from "../../api/wire/channel-messages.ts";
 import {
   type ClientMessage,
   decodeClientMessage,
@@ -24,7 +23,8 @@ import { failureReply } from "../../data/engine/failures.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { ForwardedRequest } from "../../node/network/peers/frames.ts";
-import { ChannelSession } from "../../node/requests/channel-session.ts";
+import type { Bytes } from "../../core/encoding/pieces.ts";
+import { ChannelSession, encodeAround } from "../../node/requests/channel-session.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
 import { ARGUMENT_OVERHEAD, MANY_VALUES, MAX_VALUES } from "../options/heap.ts";
 import { parseAdminRequest } from "../schemas/admin.ts";
@@ -78,7 +78,9 @@ export interface AttachedPeer {
 export interface ClientStream {
   /** Waiting to be sent. */
   readonly unsentBytes: number;
-  send(frame: Uint8Array): void;
+  /** Grows with what the client has read. */
+  readonly takenBytes: number;
+  send(frame: Bytes): void;
   /** Pauses reading. */
   pause(): void;
   resume(): void;
@@ -293,15 +295,18 @@ export class AttachedClient implements FrameStreamOwner {
     this.#channels ??= new ChannelSession({
       channels: this.#host.node.channels,
       send: (notice) => {
-        const frame = encodeNodeMessage({ type: "channels", body: notice });
-        if (throttle?.isActive === true && decodeChannelNotice(notice).type === "message") {
-          throttle.onPushed(frame.length);
-          this.#stream.send(frame);
-        } else this.#sendFrame(frame);
+        this.#send({ type: "channels", body: notice });
         this.#settle();
       },
-      // Ends the subscription as too slow, and spares the connection's requests.
-      unsentBytes: () => (throttle?.isFlooded === true ? Infinity : this.#stream.unsentBytes),
+      sendMessage: (notice) => {
+        const frame = encodeAround(notice, (body) => encodeNodeMessage({ type: "channels", body }));
+        if (throttle?.isActive === true) throttle.onPushed(frame.length);
+        this.#stream.send(frame);
+        this.#settle();
+      },
+      unsentBytes: () => this.#stream.unsentBytes,
+      takenBytes: () => this.#stream.takenBytes,
+      isFlooded: () => throttle?.isFlooded === true,
       refusal: (role, keyspace) =>
         this.#refusal(
           keyspace === undefined ? { type: "everywhere", role } : { type: "keyspace", keyspace, role },

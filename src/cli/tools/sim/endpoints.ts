@@ -89,7 +89,7 @@ function readEvents(take: (event: string, data: string) => void): (bytes: Uint8A
     const blocks = (rest + textOf(bytes)!).split("\n\n");
     rest = blocks.pop()!;
     for (const block of blocks) {
-      const [, event, data] = /^event: (\w+)\ndata: (.*)$/.exec(block) ?? [];
+      const [, event, data] = /^event: (\w+)\n(?:id: .*\n)?data: (.*)$/.exec(block) ?? [];
       if (event !== undefined) take(event, data!);
     }
   };
@@ -179,7 +179,7 @@ export function channelEndpoints({ cluster, random: shared }: Application): Endp
     });
     dial(host, { onData, onClose: hearer.onEnd }, ({ node: { channels } }, wire) =>
       channels.join(name, (failure) => {
-        const subscription = { name, isPattern, rate: Infinity, admits: () => true };
+        const subscription = { name, isPattern, isResumed: false, rate: Infinity, admits: () => true };
         if (failure !== null || wire.destroyed) wire.end();
         else void new Listening(channels, subscription, wire as unknown as ServerResponse);
       }),

@@ -57,6 +57,10 @@ export class Wire extends EventEmitter {
     return Math.max(0, this.#unread - KERNEL_BYTES);
   }
 
+  get writableNeedDrain(): boolean {
+    return this.writableLength > 0;
+  }
+
   write(data: Uint8Array | string, written?: () => void): boolean {
     if (this.writableEnded || this.destroyed) return false;
     // A copy, since writers reuse their buffers.

@@ -1,83 +1,141 @@
 /** The channel and pattern subscriptions of this node's clients. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { compileChannelPattern } from "../../../data/commands/shard-channels.ts";
-import type { Position } from "../../../protocols/broadcast/index.ts";
 import type { ChannelListener } from "../../api.ts";
+
+interface Member {
+  readonly listener: ChannelListener;
+  /** The number of the first message that is meant for it; infinite once it has unsubscribed. */
+  from: number;
+}
+
+/** Those who listened to one name or pattern at some moment. */
+export interface Audience {
+  readonly pattern: Uint8Array | null;
+  readonly members: readonly Member[];
+}
+
+class Members {
+  readonly #byListener = new Map<ChannelListener, Member>();
+  #list: readonly Member[] | null = null;
+
+  get size(): number {
+    return this.#byListener.size;
+  }
+
+  /** Stays as it is when members come and go. */
+  get list(): readonly Member[] {
+    return (this.#list ??= [...this.#byListener.values()]);
+  }
+
+  get(listener: ChannelListener): Member | undefined {
+    return this.#byListener.get(listener);
+  }
+
+  add(member: Member): this {
+    this.#byListener.set(member.listener, member);
+    this.#list = null;
+    return this;
+  }
+
+  delete(listener: ChannelListener): void {
+    this.#byListener.delete(listener);
+    this.#list = null;
+  }
+}
 
 interface Pattern {
   readonly bytes: Uint8Array;
   readonly matches: (channel: string) => boolean;
-  readonly listeners: Set<ChannelListener>;
+  readonly listeners: Members;
 }
 
-/** A single listener is stored without a set: the usual case for clients with many channels. */
-type Listeners = ChannelListener | Set<ChannelListener>;
+/** A single listener is stored without a map: the usual case for clients with many channels. */
+type Listeners = Member | Members;
 
 const sizeOf = (listeners: Listeners | undefined): number =>
-  listeners instanceof Set ? listeners.size : listeners === undefined ? 0 : 1;
+  listeners instanceof Members ? listeners.size : listeners === undefined ? 0 : 1;
 
-const allOf = (listeners: Listeners | undefined): Iterable<ChannelListener> =>
-  listeners instanceof Set ? listeners : listeners === undefined ? [] : [listeners];
+const membersOf = (listeners: Listeners): readonly Member[] =>
+  listeners instanceof Members ? listeners.list : [listeners];
+
+const allOf = (listeners: Listeners): readonly ChannelListener[] =>
+  membersOf(listeners).map(({ listener }) => listener);
+
+function find(listeners: Listeners | undefined, listener: ChannelListener): Member | undefined {
+  if (listeners instanceof Members) return listeners.get(listener);
+  return listeners?.listener === listener ? listeners : undefined;
+}
 
 export class Subscriptions {
   /** Channels and patterns, each as often as somebody listens to it. */
   count = 0;
   readonly #channels = new Map<string, Listeners>();
   readonly #patterns = new Map<string, Pattern>();
+  #nextMessage = 0;
+
+  /** Numbers a message as it arrives, so that it does not go to those who subscribe while it waits. */
+  numberMessage(): number {
+    return this.#nextMessage++;
+  }
 
   subscribe(channel: Uint8Array, listener: ChannelListener): void {
     const name = binaryString(channel);
     const listeners = this.#channels.get(name);
-    if (listeners === listener) return;
-    if (listeners === undefined) this.#channels.set(name, listener);
-    else if (!(listeners instanceof Set)) this.#channels.set(name, new Set([listeners, listener]));
-    else if (listeners.has(listener)) return;
-    else listeners.add(listener);
-    this.count++;
+    if (find(listeners, listener) !== undefined) return;
+    const member = this.#admit(listener);
+    if (listeners instanceof Members) listeners.add(member);
+    else
+      this.#channels.set(name, listeners === undefined ? member : new Members().add(listeners).add(member));
   }
 
   unsubscribe(channel: Uint8Array, listener: ChannelListener): void {
     const name = binaryString(channel);
-    const listeners = this.#channels.get(name);
-    const isThere = listeners instanceof Set ? listeners.delete(listener) : listeners === listener;
-    if (!isThere) return;
-    this.count--;
-    if (!(listeners instanceof Set) || listeners.size === 0) this.#channels.delete(name);
+    if (this.#remove(this.#channels.get(name), listener)) this.#channels.delete(name);
   }
 
   subscribePattern(pattern: Uint8Array, listener: ChannelListener): void {
     const name = binaryString(pattern);
-    const known = this.#patterns.get(name);
-    if (known?.listeners.has(listener) === true) return;
-    this.count++;
-    if (known !== undefined) {
-      known.listeners.add(listener);
-      return;
+    let known = this.#patterns.get(name);
+    if (known === undefined) {
+      known = { bytes: pattern.slice(), matches: compileChannelPattern(name), listeners: new Members() };
+      this.#patterns.set(name, known);
     }
-    const matches = compileChannelPattern(name);
-    this.#patterns.set(name, { bytes: pattern.slice(), matches, listeners: new Set([listener]) });
+    if (known.listeners.get(listener) === undefined) known.listeners.add(this.#admit(listener));
   }
 
   unsubscribePattern(pattern: Uint8Array, listener: ChannelListener): void {
     const name = binaryString(pattern);
-    const known = this.#patterns.get(name);
-    if (known?.listeners.delete(listener) !== true) return;
+    if (this.#remove(this.#patterns.get(name)?.listeners, listener)) this.#patterns.delete(name);
+  }
+
+  #admit(listener: ChannelListener): Member {
+    this.count++;
+    return { listener, from: this.#nextMessage };
+  }
+
+  /** Removes the listener if it is there, and returns whether it was the last. */
+  #remove(listeners: Listeners | undefined, listener: ChannelListener): boolean {
+    const member = find(listeners, listener);
+    if (member === undefined) return false;
+    member.from = Infinity;
     this.count--;
-    if (known.listeners.size === 0) this.#patterns.delete(name);
+    if (!(listeners instanceof Members)) return true;
+    listeners.delete(listener);
+    return listeners.size === 0;
   }
 
   /**
-   * A listener gets the message once per matching subscription, as in Redis: first by channel, then by
+   * A listener gets a message once per matching subscription, as in Redis: first by channel, then by
    * pattern.
    */
-  deliver(channel: Uint8Array, message: Uint8Array, position?: Position): void {
+  audiencesOf(channel: Uint8Array): readonly Audience[] {
     const name = binaryString(channel);
-    for (const listener of allOf(this.#channels.get(name)))
-      listener.onMessage(channel, message, null, position);
-    for (const { bytes, matches, listeners } of this.#patterns.values()) {
-      if (!matches(name)) continue;
-      for (const listener of listeners) listener.onMessage(channel, message, bytes, position);
-    }
+    const named = this.#channels.get(name);
+    const audiences: Audience[] = named === undefined ? [] : [{ pattern: null, members: membersOf(named) }];
+    for (const { bytes, matches, listeners } of this.#patterns.values())
+      if (matches(name)) audiences.push({ pattern: bytes, members: listeners.list });
+    return audiences;
   }
 
   /** The number of subscriptions that match this channel. */
@@ -121,18 +179,18 @@ export class Subscriptions {
       return fixed.startsWith(prefix) || (fixed !== pattern && prefix.startsWith(fixed));
     });
     return new Set([
-      ...named.flatMap(([, listeners]) => [...allOf(listeners)]),
-      ...patterned.flatMap(([, { listeners }]) => [...listeners]),
+      ...named.flatMap(([, listeners]) => allOf(listeners)),
+      ...patterned.flatMap(([, { listeners }]) => allOf(listeners)),
     ]);
   }
 
   /** Every listener, with each name it subscribes to; null for a pattern. */
   all(): readonly { readonly listener: ChannelListener; readonly channel: Uint8Array | null }[] {
     const named = [...this.#channels].flatMap(([name, listeners]) =>
-      [...allOf(listeners)].map((listener) => ({ listener, channel: binaryBytes(name) })),
+      allOf(listeners).map((listener) => ({ listener, channel: binaryBytes(name) })),
     );
     const patterned = [...this.#patterns.values()].flatMap(({ listeners }) =>
-      [...listeners].map((listener) => ({ listener, channel: null })),
+      allOf(listeners).map((listener) => ({ listener, channel: null })),
     );
     return [...named, ...patterned];
   }

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { MISSED } from "../../../node/network/channels/guarantees.ts";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";
 import { TestEndpoint } from "../data/endpoint.testkit.ts";
 
@@ -17,7 +18,10 @@ const listen = (query: string) => fetch(`${endpoint.url}/v1/channels/listen?${qu
 /** Ends the stream by closing the endpoint. */
 async function heard(stream: Response): Promise<[string, unknown][]> {
   const [text] = await Promise.all([stream.text(), endpoint.close()]);
-  return [...text.matchAll(/event: (\w+)\ndata: (.*)/g)].map(([, name, data]) => [name!, JSON.parse(data!)]);
+  return [...text.matchAll(/event: (\w+)\n(?:id: .*\n)?data: (.*)/g)].map(([, name, data]) => [
+    name!,
+    JSON.parse(data!),
+  ]);
 }
 
 test("a pattern subscription receives messages of matching channels, binary ones too", async () => {
@@ -40,6 +44,7 @@ test("messages over the rate limit are counted", async () => {
   expect((await heard(stream)).slice(1, -1)).toMatchObject([
     ["message", { message: "a" }],
     ["dropped", { count: 2 }],
+    ["gap", { reason: "overflow" }],
   ]);
 });
 
@@ -47,6 +52,28 @@ test("a listener of notifications is told when some were missed", async () => {
   const stream = await listen("channel=__keyevent@0__:set");
   node.channels.interruptHere("__keyevent@0__:", "notification");
   expect(await stream.text()).toContain("may have missed messages");
+});
+
+test("missed messages end the stream with a gap, and a client that reconnects is told again", async () => {
+  const first = await listen("channel=c");
+  node.channels.interruptHere("", MISSED);
+  const text = await first.text();
+  expect(text).toMatch(/event: gap\ndata: {"reason":"interrupted"}\n\nevent: end\n/);
+  const headers = { "last-event-id": /^id: (.+)/m.exec(text)![1]! };
+  const second = await fetch(`${endpoint.url}/v1/channels/listen?channel=c`, { headers });
+  expect((await heard(second)).map(([name]) => name)).toEqual(["start", "gap", "end"]);
+});
+
+test("a reader gets several large messages in a row", async () => {
+  const reader = (await listen("channel=c")).body!.getReader();
+  const message = Buffer.alloc(9 << 20, "x");
+  for (let i = 0; i < 3; i++) node.channels.tellHere(Buffer.from("c"), message);
+  for (let bytes = 0; bytes < 3 * message.length;) {
+    const chunk = Buffer.from((await reader.read()).value!);
+    expect(chunk.includes("dropped")).toBe(false);
+    bytes += chunk.length;
+  }
+  await reader.cancel();
 });
 
 test("a listener that leaves is unsubscribed, and one without a name is refused", async () => {

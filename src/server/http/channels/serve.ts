@@ -4,6 +4,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { z } from "zod";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
+import { MAX_OPERATION_BYTES } from "../../../core/sizes.ts";
 import { isShardChannel } from "../../../data/commands/shard-channels.ts";
 import { refuseGlobs } from "../../../data/engine/arguments/glob.ts";
 import type { KvorumNode, NodeListeners, PublishOutcome } from "../../../node/api.ts";
@@ -68,7 +69,7 @@ function pageOfSubscriptions(
 
 const MAX_STREAMS = 256;
 /** The largest message fits in base64. */
-const MESSAGE_BODY = { bytes: 2 << 20, of: "a message" };
+const MESSAGE_BODY = { bytes: Math.ceil((MAX_OPERATION_BYTES * 4) / 3), of: "a message" };
 
 const group = "Channels";
 
@@ -100,9 +101,11 @@ const listen = {
   id: "listen",
   summary: "Listen to a channel or a pattern",
   description:
-    "Server-sent events. `start`: later messages are heard. `message`: one of them. `dropped`: `count` messages were " +
-    "left out here, as they exceeded `rate` or 1 MiB was unread. `end`: why the stream ends. " +
-    "Nothing is replayed after a reconnection.",
+    "Server-sent events. `start`: later messages are heard. `message`: one of them. `gap`: messages may be missing " +
+    "here, for the `reason` `interrupted` or `overflow`. `dropped`, before an `overflow`: `count` messages exceeded " +
+    "`rate`, or came while 8 MiB were unread. `end`: why the stream ends. Nothing is replayed after a reconnection: " +
+    "with `Last-Event-ID`, a `gap` follows `start`.",
+  headers: ["last-event-id"],
   query: z.strictObject({
     channel: z.string().min(1).optional().describe("The name of a channel."),
     pattern: z.string().min(1).optional().describe("Or a pattern, such as `news:*`."),
@@ -180,7 +183,8 @@ function serveListening(app: FastifyInstance, node: KvorumNode, authentication: 
       listening.end(access === null ? "unauthenticated" : "forbidden");
       return false;
     };
-    const listening = new Listening(node.channels, { name, isPattern, rate, admits }, stream);
+    const isResumed = request.headers["last-event-id"] !== undefined;
+    const listening = new Listening(node.channels, { name, isPattern, isResumed, rate, admits }, stream);
     open.add(listening);
     stream.on("close", () => open.delete(listening));
     authentication.whenRevoked(request, (code) => listening.end(code));

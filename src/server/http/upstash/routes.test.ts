@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { MISSED } from "../../../node/network/channels/guarantees.ts";
 import { memoryLog } from "../../resp/client.testkit.ts";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";
 import { RespServer } from "../../resp/server.ts";
@@ -145,6 +146,21 @@ test("no page of another origin and no locked console can run a command", async 
     for (const [path, body] of [...Object.entries(requests), ["/set/stolen/1", undefined] as const])
       expect(await ask(prefix + path, body, locked)).toEqual([403, error(/read-only/)]);
   expect(await ask("/exists/stolen", "", basic)).toEqual([200, { result: 0 }]);
+});
+
+test("a subscription that has missed messages breaks", async () => {
+  const stream = await send("/subscribe/news");
+  resp.node.channels.interruptHere("", MISSED);
+  await expect(stream.text()).rejects.toThrow("terminated");
+});
+
+test("a subscription gets a burst that is larger than its limit", async () => {
+  const reader = (await send("/subscribe/news")).body!.getReader();
+  const message = Buffer.alloc(12 << 20, "x");
+  for (let i = 0; i < 4; i++) resp.node.channels.tellHere(Buffer.from("news"), message);
+  for (let bytes = 0; bytes < 4 * message.length;) bytes += (await reader.read()).value!.length;
+  expect(resp.stats.slowSubscribersClosed).toBe(0);
+  await reader.cancel();
 });
 
 test("a subscription is a stream of events, and ends with its request", async () => {

@@ -12,6 +12,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import {
   Double,
   Failure,
@@ -24,9 +25,9 @@ import {
 } from "../../../core/reply.ts";
 import { replyText } from "../../../core/text/double-text.ts";
 import type { Args } from "../../../data/engine/contract.ts";
+import { takenBytesOf } from "../../../api/socket/taken-bytes.ts";
 import { fullName } from "../../resp/command-facts.ts";
-import type { LocalClient } from "../../resp/local-client.ts";
-import { DEFAULT_OPTIONS } from "../../options/resp-limits.ts";
+import type { LocalListener } from "../../resp/local-client.ts";
 import { commandTable } from "../../resp/server.ts";
 import { bulks } from "../../resp/values.ts";
 import { ReplyWriter } from "../../resp/writer.ts";
@@ -50,7 +51,7 @@ const LAST_SELECT = new Failure(
   "ERR each HTTP request begins in database 0: send SELECT in one pipeline with its commands",
 );
 
-type Run = (commands: readonly Args[], hear?: LocalClient["hear"]) => Promise<readonly Reply[]>;
+type Run = (commands: readonly Args[], listener?: LocalListener) => Promise<readonly Reply[]>;
 
 /** The URL by which a request is routed. No other route begins with the name of a command. */
 export function rewriteUpstashUrl({ method, url = "/" }: IncomingMessage): string {
@@ -86,8 +87,8 @@ export function serveUpstash(
     const stop = new AbortController();
     reply.raw.once("close", () => reply.raw.writableFinished || stop.abort());
     const { principal, address } = authentication.callerOf(request);
-    const run: Run = (commands, hear) =>
-      endpoint.run({ commands, principal: principal(), address, signal: stop.signal, ...(hear && { hear }) });
+    const run: Run = (commands, listener) =>
+      endpoint.run({ commands, principal: principal(), address, signal: stop.signal, listener });
 
     // The router also takes other spellings of the prefix, so count segments.
     const [, path = "", query = ""] =
@@ -168,15 +169,29 @@ async function subscribe(
 ): Promise<FastifyReply> {
   const { raw } = reply;
   const heartbeat = setInterval(() => open.has(raw) && raw.write(":\n\n"), HEARTBEAT_MS);
-  const [failure] = await run([words], (message) => {
-    if (!open.has(raw)) open.add(beginStream(reply));
-    raw.write(eventOf(message));
-    if (raw.writableLength > DEFAULT_OPTIONS.maxSubscriberBytes) raw.destroy();
+  const [failure] = await run([words], {
+    hear(message) {
+      // After `Connection: close`, fetch takes a broken stream for a complete one.
+      if (!open.has(raw)) open.add(beginStream(reply, "keep-alive"));
+      raw.write(sharedEventOf(message));
+    },
+    get unsentBytes() {
+      return raw.writableLength;
+    },
+    get takenBytes() {
+      return takenBytesOf(raw.socket);
+    },
   }).finally(() => clearInterval(heartbeat));
   if (!open.delete(raw)) return answer(reply, failure!);
-  raw.end();
+  // The protocol has no event for a gap, and a stream that ends well is no error to a client.
+  raw.destroy();
   return reply;
 }
+
+const EVENTS = new WeakMap<readonly Reply[], Buffer>();
+
+const sharedEventOf = (message: readonly Reply[]): Buffer =>
+  getOrInsert(EVENTS, message, () => Buffer.from(eventOf(message)));
 
 const answer = (reply: FastifyReply, result: Reply): FastifyReply =>
   send(reply.code(result instanceof Failure ? 400 : 200), [result], ([outcome]) => outcome!);
