@@ -123,6 +123,11 @@ export const RUNS = {
       prints: /resident, MB\n( +[\d.]+){5}/,
     },
     {
+      command: "channels.mjs --smoke --only B,.one --seconds 0.1 --rounds 1 --port PORT",
+      prints: /lost +refused\nRedis +\d[^]*\nKvorum +\d/,
+      needs: ["redis-server"],
+    },
+    {
       command: "idle.mjs --smoke --shards 2 --seconds 0.1 --load --port PORT",
       prints: /2 shards: \d+ writes/,
       needs: ["redis-server"],
