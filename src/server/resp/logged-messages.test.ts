@@ -132,6 +132,23 @@ test("subscribers are told if the only replica has kept the commit but lost the 
   expect([run(story, leader, "GET one:n"), heard]).toEqual(["1", [GAP]]);
 });
 
+test("the successor of a primary is heard, though it lacks writes that have published", () => {
+  const story = storyOf();
+  story.createKeyspace({ name: "k", shards: 1, replicas: 3, replication: "primary", ack: "primary" });
+  story.pass(1500);
+  const primary = story.leaderOf("k:n");
+  const backups = story.othersThan(primary);
+  const heard = listen(story, backups[0]!);
+  for (const host of backups) host.laggingShard = host.node!.groupOfKey(binaryBytes("k:n"), 0);
+  expect(run(story, primary, ...upTo(9).map(() => change("k:n")))).toBe(9);
+  story.pass(100);
+  primary.crash();
+  story.pass(100);
+  for (const host of backups) host.laggingShard = null;
+  story.pass(15_000);
+  expect([run(story, backups[0]!, change("k:n")), heard]).toEqual([1, [...upTo(9), "1"]]);
+});
+
 test("a restart publishes nothing again", () => {
   const story = storyOf();
   const { hosts } = story.cluster;
