@@ -2,7 +2,8 @@ import { describe, expect, test } from "vitest";
 import { binaryString } from "../../core/bytes.ts";
 import { SINCE } from "../../core/versions.ts";
 import { call, plain, Shard } from "../data.testkit.ts";
-import { attemptId } from "../engine/log/transaction-steps.ts";
+import { NOT_PUBLISHED } from "../engine/state/publications.ts";
+import { attemptId, VERDICT } from "../engine/log/transaction-steps.ts";
 import { groupId, nodeId } from "../../core/ids.ts";
 import { NO_CLAIM } from "../engine/transactions/holds.ts";
 import { evaluate, failure, placed } from "../scripts/scripts.testkit.ts";
@@ -79,7 +80,10 @@ describe("a shard's messages", () => {
       timeoutMs: 1000,
       later: NO_CLAIM,
     } as const;
-    shard.order({ kind: "transaction", calls, watched: [], step });
+    expect(shard.order({ kind: "transaction", calls, watched: [], step })).toEqual([
+      VERDICT.done,
+      [NOT_PUBLISHED, NOT_PUBLISHED],
+    ]);
     expect(published(shard)).toEqual([]);
     shard.order({ kind: "transaction", calls: [], watched: [], step: { type: "finish", id, commit } });
     expect(published(shard)).toEqual(commit ? ["a", "b"] : []);

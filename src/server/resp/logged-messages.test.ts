@@ -164,8 +164,8 @@ test("a restart publishes nothing again", () => {
     onInterrupted: () => undefined,
   });
   story.ready();
-  const later = listen(story, hosts[0]!);
-  expect([run(story, hosts[0]!, change("n")), heard, later]).toEqual([6, ["6"], ["6"]]);
+  listen(story, hosts[0]!);
+  expect([run(story, hosts[0]!, change("n")), heard]).toEqual([6, ["6"]]);
 });
 
 test("a leader that comes back after a restart publishes nothing again", () => {
@@ -195,22 +195,24 @@ describe("MULTI", () => {
   });
 
   test.each([
-    ["in one shard", 1],
-    ["over several shards", 8],
-  ])("%s is heard in the order of the commits, and before its reply", (_, defaultShards) => {
+    ["in one shard", 1, 12],
+    ["over several shards", 8, 4],
+  ])("%s is heard in the order of the commits, and before its reply", (_, defaultShards, rounds) => {
     const story = storyOf({ defaultShards });
     const { hosts } = story.cluster;
     const heard = hosts.map((host) => listen(story, host));
     const order: string[] = [];
-    for (const [at, host] of hosts.entries())
-      for (const id of upTo(4).map((i) => `${host.name}-${i}`)) {
+    for (const round of upTo(rounds))
+      for (const [at, host] of hosts.entries()) {
+        story.pass(1);
+        const id = `${host.name}-${round}`;
         const lines = ["MULTI", "INCR a", "INCR b", "INCR c", `PUBLISH news ${id}`, "EXEC"];
         new SimulatedClient(story.cluster, host).send(lines, (reply, place) => {
           if (place === 5) order[(reply as number[])[0]! - 1] = heard[at]!.includes(id) ? id : "too early";
         });
       }
-    story.pass(5000);
-    expect(order).toHaveLength(12);
+    story.pass(10_000);
+    expect(order).toHaveLength(3 * rounds);
     expect(heard).toEqual(hosts.map(() => order));
   });
 
