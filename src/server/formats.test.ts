@@ -28,7 +28,7 @@ test.each<[string, (bytes: Uint8Array) => unknown]>([
   ["ordered shard", (bytes) => decodeShardState(bytes, { get: () => undefined, firstByte: () => -1 })],
   ["merging shard", (bytes) => Meta.decode(bytes, replicaId(1))],
 ])("a %s in a newer format is refused", (_what, decode) => {
-  expect(() => decode(Uint8Array.of(99))).toThrow("has format 99, this version knows");
+  expect(() => decode(Uint8Array.of(31))).toThrow("has format 31, this version knows");
 });
 
 test("a quarantine list in a newer format is refused, and not mistaken for damage", async () => {
