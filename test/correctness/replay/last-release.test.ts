@@ -75,7 +75,10 @@ class Replica {
       step = run.next(step.type === "load" ? step.requests.map((range) => records.load(range)) : undefined);
     const rest = {
       work: work.join(),
-      events: JSON.stringify(machine.history.after(revision, "", Infinity, true), withText),
+      events: JSON.stringify(machine.history.after(revision, "", Infinity), withText),
+      causes: JSON.stringify(machine.history.after(revision, "", Infinity, true), (name, value: unknown) =>
+        name === "value" ? undefined : value,
+      ),
       // A script that starts over tells of its expiries again.
       expiries: [...new Set(expiries.splice(0))].join(),
       meta: textOf(machine.encodeMeta()),
