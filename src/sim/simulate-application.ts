@@ -30,7 +30,8 @@ import { objectTables } from "./workloads/objects/tables.ts";
 import { namedViews } from "./workloads/objects/views.ts";
 import { visitors } from "./workloads/objects/visitors.ts";
 import type { EndpointsOf } from "./workloads/subscribers/endpoints.ts";
-import { subscribers, withLowLimit } from "./workloads/subscribers/subscribers.ts";
+import { MAX_VALUE_BYTES } from "./workloads/subscribers/publishers.ts";
+import { subscribers } from "./workloads/subscribers/subscribers.ts";
 
 /** Like `trySimulation`, for options with or without an application. Only `subscribers` needs endpoints. */
 export async function trySimulationWithApplication(
@@ -60,7 +61,7 @@ const RUNNERS: Readonly<Record<ApplicationName, Runner>> = {
   visitors: (options) => simulateWith(visitors(options), options),
   subscribers: (options, endpointsOf) => {
     invariant(endpointsOf !== undefined, "subscribers have endpoints");
-    return simulateWith(subscribers(options, endpointsOf), withLowLimit(options));
+    return simulateWith(subscribers(options, endpointsOf), { ...options, maxValueBytes: MAX_VALUE_BYTES });
   },
 };
 

@@ -108,6 +108,8 @@ export interface SimulationOptions {
   readonly realLink?: boolean;
   /** The command number at which the keyspace's shards begin, if they have a log. Default: 0. */
   readonly countFrom?: number;
+  /** The limit on values and messages, for an application that reaches it. */
+  readonly maxValueBytes?: number;
   /** Overrides the mix's cluster options. */
   readonly cluster?: Partial<Omit<ClusterOptions, "seed" | "nodes">>;
 }
@@ -145,11 +147,8 @@ export interface SimulationResult {
 /** The keyspace that clients use; `default` exists beside it. */
 export const KEYSPACE = "sim";
 const SMALL_VALUE_BYTES = 1000;
-/** The largest commits of applications: one that fills or indexes a table, and a script with a large message. */
-const COMMIT_BYTES: Partial<Record<ApplicationName, number>> = {
-  "object-tables": 64 * 1024,
-  subscribers: 1_300_000,
-};
+/** A commit that fills or indexes a table. */
+const ROWS_COMMIT_BYTES = 64 * 1024;
 const CREATE_LIMIT_MS = 20_000;
 const START_LIMIT_MS = 30_000;
 /** The cluster must recover within this time after all faults have ended. */
@@ -231,7 +230,7 @@ export function* phasesOf(
   options: SimulationOptions,
   companionOf?: (cluster: SimulatedCluster) => Companion,
 ): Generator<Wait, SimulationResult, boolean> {
-  const { seed, nodes } = options;
+  const { seed, nodes, maxValueBytes } = options;
   const mix = mixOf(options.mix);
   const random = new SimulatedRandom(seed);
   const { turned, options: world }: ReturnType<typeof turnKnobs> = mix.knobs
@@ -261,6 +260,9 @@ export function* phasesOf(
     ...(options.mesh && meshLayout(options.mesh)),
     ...(options.readers && READER_LAYOUT),
     ...options.cluster,
+    ...(maxValueBytes && {
+      node: { ...options.cluster?.node, defaultKeyspace: { limits: { maxValueBytes } } },
+    }),
     seed,
     nodes,
   };
@@ -283,7 +285,8 @@ export function* phasesOf(
     onBegin: (operation) => oracle?.begin(operation),
   });
   const nemesis = new Nemesis(cluster, schedule, KEYSPACE, options.keep);
-  const valueBytes = (options.application && COMMIT_BYTES[options.application]) ?? workload.valueBytes;
+  const valueBytes =
+    options.application === "object-tables" ? ROWS_COMMIT_BYTES : (maxValueBytes ?? workload.valueBytes);
   const memory = new BoundedChecker(memoryLimits(clusterOptions, valueBytes ?? SMALL_VALUE_BYTES));
   const problems: string[] = [];
   const sample = (): void => {
@@ -430,7 +433,7 @@ function createKeyspace(
   { conflicts, placement = options.placement }: Workload,
   problems: string[],
 ): void {
-  const { replication, quorum, ack, shards } = options;
+  const { replication, quorum, ack, shards, maxValueBytes } = options;
   const { scheduler } = cluster;
   const request: AdminRequest = {
     type: "keyspace-create",
@@ -444,6 +447,7 @@ function createKeyspace(
       ...(options.readers && WITH_READERS),
       ...(conflicts === undefined ? {} : { conflicts }),
       ...(placement === undefined ? {} : { placement, limits: SMALL_RANGES }),
+      ...(maxValueBytes && { limits: { ...(placement && SMALL_RANGES), maxValueBytes } }),
     },
   };
   const ask = (): AdminResult => {

@@ -23,6 +23,7 @@ import { ReplyParser } from "../../shared/resp/reply-parser.ts";
 import { Wire } from "./wire.ts";
 
 const SWEEP_MS = 1000;
+const WATCH_MS = 1;
 const CLOSED = new Failure("The connection has closed.", "unknown");
 
 class PortlessServer extends RespServer {
@@ -100,6 +101,21 @@ export function channelEndpoints({ cluster, random: shared }: Application): Endp
   const servers = new WeakMap<Node, PortlessServer>();
   const virtualized = new WeakSet<SimulatedClock>();
 
+  function startServers(): void {
+    for (const { node, clock } of cluster.hosts) {
+      if (node === null || clock === null || virtualized.has(clock)) continue;
+      virtualized.add(clock);
+      virtualize(clock, random);
+      clock.defer(() => servers.set(node, new PortlessServer(node, clock)));
+    }
+  }
+
+  /** As in a real process, the server is there before its node is ready. */
+  function watchHosts(): void {
+    startServers();
+    cluster.scheduler.after(WATCH_MS, watchHosts);
+  }
+
   /** Null: the node is down, and `onClose` follows. */
   function dial(
     { node, clock }: SimulatedHost,
@@ -112,13 +128,9 @@ export function channelEndpoints({ cluster, random: shared }: Application): Endp
       client.setTimer(delay, events.onClose);
       return null;
     }
-    if (!virtualized.has(clock)) virtualize(clock, random);
-    virtualized.add(clock);
+    startServers();
     const wire = new Wire({ scheduler: cluster.scheduler, delay, client, node: clock, ...events });
-    clock.defer(() => {
-      if (!servers.has(node)) servers.set(node, new PortlessServer(node, clock));
-      accept(servers.get(node)!, wire);
-    });
+    clock.defer(() => accept(servers.get(node)!, wire));
     return wire;
   }
 
@@ -186,5 +198,6 @@ export function channelEndpoints({ cluster, random: shared }: Application): Endp
     );
   }
 
+  watchHosts();
   return { connect, subscribe, listen };
 }

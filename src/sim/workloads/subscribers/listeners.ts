@@ -17,6 +17,8 @@ import {
 type Listener = (scene: ChannelScene, process: string, db: Database<Declared>) => Promise<void>;
 
 const MAX_RECONNECT_MS = 200;
+/** Notifications are enabled as the workload begins, and may take a second to take effect. */
+const ENABLING_MS = 1100;
 
 const someChannel = (): string => channelOf(pick(KINDS), pick(TOPICS));
 
@@ -27,8 +29,10 @@ function atEndpoint(
 ): Listener {
   return async (scene, process) => {
     const { record, cluster } = scene;
-    for (; ; await sleep(below(MAX_RECONNECT_MS))) {
-      const [host, channels] = [pick(cluster.hosts), draw()];
+    for (let isFirst = true; ; isFirst = false) {
+      const channels = draw();
+      await sleep(isFirst && channels[0] === NOTIFICATIONS ? ENABLING_MS : below(MAX_RECONNECT_MS));
+      const host = pick(cluster.hosts);
       await new Promise<void>((ended) =>
         open(scene, host, channels, {
           onConfirmed: () => record.confirm(process, `at ${host.name}`, channels),

@@ -27,12 +27,14 @@ const BURST_MESSAGES = 1200;
 const MAX_PIPELINE = 6;
 const MAX_PAUSE_MS = 120;
 
-const SCRIPT = "redis.call('rpush', KEYS[1], ARGV[1]); return redis.call('publish', ARGV[2], ARGV[3])";
+/** It makes its message itself, since an argument that is too large would keep it from running at all. */
+const SCRIPT = `redis.call('rpush', KEYS[1], ARGV[1])
+return redis.call('publish', ARGV[2], '"' .. ARGV[1] .. string.rep(' ', ARGV[3] - #ARGV[1] - 2) .. '"')`;
 
 /** For each way to publish: its commands. */
 const WAYS = {
   PUBLISH: (_, channel, message) => [["PUBLISH", channel, message]],
-  EVAL: (id, channel, message) => [["EVAL", SCRIPT, "1", pick(LOGS), id, channel, message]],
+  EVAL: (id, channel, message) => [["EVAL", SCRIPT, "1", pick(LOGS), id, channel, String(message.length)]],
   MULTI: (id, channel, message) => [
     ["MULTI"],
     ["RPUSH", pick(LOGS), id],
@@ -90,7 +92,7 @@ export async function publishWithRedis(scene: ChannelScene, process: string): Pr
     const { line, name } = lines.get(host.name)!;
     const sizes = drawSizes();
     const sent = sizes.map((bytes) => {
-      const way = sizes.length === BURST_MESSAGES && below(20) > 0 ? "PUBLISH" : pick(DRAWN_WAYS);
+      const way = sizes.length === BURST_MESSAGES && below(100) > 0 ? "PUBLISH" : pick(DRAWN_WAYS);
       return publishOn(scene, line, name, way, channelOf(pick(KINDS), pick(TOPICS)), bytes);
     });
     if ((await Promise.all(sent)).includes(false)) await sleep(MAX_PAUSE_MS);

@@ -7,7 +7,7 @@ import { pick, sleep } from "../objects/journal.ts";
 import type { ObjectWorkload } from "../objects/recorder.ts";
 import type { EndpointsOf, RedisLine } from "./endpoints.ts";
 import { LISTENERS } from "./listeners.ts";
-import { MAX_VALUE_BYTES, publishOn, publishTyped, publishWithRedis } from "./publishers.ts";
+import { publishOn, publishTyped, publishWithRedis } from "./publishers.ts";
 import { ChannelRecord } from "./record.ts";
 import {
   CHANNELS,
@@ -22,11 +22,6 @@ import {
 const POLL_MS = 250;
 /** After the faults and the last message, a subscriber has heard everything or is told within this time. */
 const TELLING_LIMIT_MS = 15_000;
-
-export function withLowLimit(options: SimulationOptions): SimulationOptions {
-  const defaultKeyspace = { limits: { maxValueBytes: MAX_VALUE_BYTES } };
-  return { ...options, cluster: { ...options.cluster, node: { ...options.cluster?.node, defaultKeyspace } } };
-}
 
 export function subscribers(options: SimulationOptions, endpointsOf: EndpointsOf): ObjectWorkload<Declared> {
   let record: ChannelRecord | undefined;
