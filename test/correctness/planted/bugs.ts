@@ -3,6 +3,7 @@ import type { PlantedBug } from "./bug.ts";
 import { ACTIVE_BUGS } from "./bugs/active.ts";
 import { BACKUP_BUGS } from "./bugs/backups.ts";
 import { CHAIN_BUGS } from "./bugs/chain.ts";
+import { CHANNEL_BUGS } from "./bugs/channels.ts";
 import { CLIENT_BUGS } from "./bugs/client.ts";
 import { COMPUTED_BUGS } from "./bugs/computed.ts";
 import { CONNECTION_BUGS } from "./bugs/connections.ts";
@@ -72,6 +73,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...POP_BUGS,
   ...STREAM_BUGS,
   ...RESP_BUGS,
+  ...CHANNEL_BUGS,
   ...QUEUE_BUGS,
   ...CLIENT_BUGS,
   ...MEMBERSHIP_BUGS,

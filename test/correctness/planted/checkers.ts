@@ -15,6 +15,8 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^violated: order:/, "the order of each connection"],
   [/^violated: not conserved/, "conservation"],
   [/^transactions stay open/, "transactions that stay open"],
+  [/^violated: subscribers:/, "what subscribers hear"],
+  [/^fan-out:/, "the work of a turn"],
   [/^violated: jobs:/, "what becomes of jobs"],
   [/^violated: streams:/, "each entry delivered once"],
   [/^violated: pops:/, "each element popped once"],

@@ -12,7 +12,6 @@ import { withVirtualGlobals } from "../../../src/sim/application/globals.ts";
 import { swarmOfSeed } from "../../../src/sim/campaign/campaign.ts";
 import type { MixName } from "../../../src/sim/faults/mixes.ts";
 import { drawSchedule, type Strike } from "../../../src/sim/faults/schedule.ts";
-import { trySimulationWithApplication } from "../../../src/sim/simulate-application.ts";
 import { type SimulationOptions, simulate } from "../../../src/sim/simulate.ts";
 import { SimulatedRandom } from "../../../src/sim/simulated-random.ts";
 import { DAMAGE_STORIES, type DamageStory, tryDamageStory } from "../../../src/sim/stories/damage.testkit.ts";
@@ -38,6 +37,7 @@ import {
   tryReshardingStory,
 } from "../../../src/sim/stories/resharding.testkit.ts";
 import { BRIEF, BRIEF_SHARE, fullOf } from "./brief.ts";
+import { CHANNEL_SCENARIOS } from "./channel-scenarios.ts";
 import { OVERLAP, type Scenario, SCENARIOS } from "./cluster-scenarios.ts";
 import { runIdleOutage } from "./idle-outage.ts";
 import { COMPUTED_SCENARIOS } from "./computed-scenarios.ts";
@@ -119,7 +119,7 @@ type TwoLeadersName = keyof typeof TWO_LEADERS;
 
 const isTwoLeaders = (name: ScenarioName): name is TwoLeadersName => Object.hasOwn(TWO_LEADERS, name);
 
-const DIRECTED = { ...OWNER_SCENARIOS, ...PAGE_SCENARIOS, ...COMPUTED_SCENARIOS };
+const DIRECTED = { ...OWNER_SCENARIOS, ...PAGE_SCENARIOS, ...COMPUTED_SCENARIOS, ...CHANNEL_SCENARIOS };
 
 const isDirected = (name: ScenarioName): name is keyof typeof DIRECTED => Object.hasOwn(DIRECTED, name);
 
@@ -258,7 +258,7 @@ export async function runScenario(name: ScenarioName, seed: number): Promise<rea
   };
   const { application } = scenario;
   if (application === undefined) return simulate(options).problems;
-  return (await trySimulationWithApplication({ ...options, application })).problems;
+  return (await runSimulation({ ...options, application })).problems;
 }
 
 /** Slow links are there to open races, which timeouts that grow with them would make rare. */

@@ -1,0 +1,103 @@
+/** Bugs of publish/subscribe: of gaps, bursts, order, size and fan-out. */
+import type { PlantedBug } from "../bug.ts";
+
+export const CHANNEL_BUGS: readonly PlantedBug[] = [
+  {
+    name: "lost-messages-go-untold",
+    breaks: "A node whose copy of the sequence is replaced does not tell its subscribers.",
+    file: "sequence/copy.ts",
+    find: `if (this.#hasEverJoined) this.#context.audience.miss(count);`,
+    replace: ``,
+    scenarios: ["subscribers-restarts"],
+  },
+  {
+    name: "typed-subscriber-gets-no-gap",
+    breaks: "A typed client that has lost its node subscribes at another without reporting a gap.",
+    file: "channels/subscription.ts",
+    find: `if (this.#state === "started") this.#add({ kind: "gap", reason: this.#gap }, 0);`,
+    replace: ``,
+    scenarios: ["subscribers"],
+  },
+  {
+    name: "missed-notifications-go-untold",
+    breaks:
+      "A node that has lost the changes of a shard leaves the subscribers of its notifications connected.",
+    file: "notifications/notifier.ts",
+    find: `this.#channels().interruptHere(prefix, KIND);`,
+    replace: `void prefix;`,
+    scenarios: ["subscribers-restarts"],
+  },
+  {
+    name: "burst-outruns-its-reader",
+    breaks: "The fan-out waits for no subscriber, so a burst interrupts one that reads in time.",
+    file: "channels/fan-out.ts",
+    find: `const isPatient = this.#backlog <= HURRIED_BYTES;`,
+    replace: `const isPatient = false;`,
+    scenarios: ["flood"],
+  },
+  {
+    name: "full-link-drops-messages",
+    breaks: "A message that finds the link to the sequencer full is acknowledged and dropped.",
+    file: "sequence/submissions.ts",
+    find: `this.#unsent.push(submission);`,
+    replace: `if (this.bytesUnderWay >= WINDOW_BYTES) return submission.done(null); this.#unsent.push(submission);`,
+    scenarios: ["flood"],
+  },
+  {
+    name: "publish-answers-before-its-place",
+    breaks:
+      "A message is acknowledged before it is numbered, and a later one through another node overtakes it.",
+    file: "sequence/submissions.ts",
+    find: `this.#unsent.push(submission);`,
+    replace: `this.#unsent.push({ ...submission, done: () => undefined }); submission.done(null);`,
+    scenarios: ["subscribers"],
+  },
+  {
+    name: "script-answers-before-its-messages",
+    breaks: "A script is answered before its messages are numbered, and the next message overtakes them.",
+    file: "logged-messages.ts",
+    find: `else sequence.afterMark(group, mark, next);`,
+    replace: `else next(null);`,
+    scenarios: ["subscribers"],
+  },
+  {
+    name: "resubmitted-batch-is-heard-twice",
+    breaks: "A batch that a new sequencer gets again is delivered again.",
+    file: "sequence/copy.ts",
+    find: `if (last?.life === life && number <= last.number) return;`,
+    replace: ``,
+    scenarios: ["subscribers"],
+  },
+  {
+    name: "large-message-commits-its-script",
+    breaks: "A script keeps its writes although its message is too large.",
+    file: "scripts/dispatcher.ts",
+    find: `call === VALUE_TOO_LARGE && this.#isSequenced && this.#publishes(words[0]!)`,
+    replace: `false`,
+    scenarios: ["subscribers"],
+  },
+  {
+    name: "message-is-smaller-than-a-value",
+    breaks: "A message of more than 1 MiB is refused, although a value may be larger.",
+    file: "network/channels/channels.ts",
+    find: `if (message.length > most)`,
+    replace: `if (message.length > Math.min(most, 1 << 20))`,
+    scenarios: ["flood"],
+  },
+  {
+    name: "fan-out-never-yields",
+    breaks: "All subscribers get a message in one turn, which stalls the node.",
+    file: "channels/fan-out.ts",
+    find: `if (this.#work++ >= WORK.ofTurn) return false;`,
+    replace: ``,
+    scenarios: ["crowd"],
+  },
+  {
+    name: "fan-out-encodes-for-each",
+    breaks: "A message is encoded anew for each subscriber.",
+    file: "channels/fan-out.ts",
+    find: `this.#delivery ??= new ChannelDelivery(channel, message, pattern);`,
+    replace: `this.#delivery = new ChannelDelivery(channel, message, pattern);`,
+    scenarios: ["crowd"],
+  },
+];
