@@ -1,8 +1,12 @@
 /** Publish/subscribe over three nodes, with the clients that people use. */
 import { spawn } from "node:child_process";
+import { get } from "node:http";
+import { createInterface } from "node:readline";
 import { Cluster, Redis } from "ioredis";
 import { createClient } from "redis";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { SYSTEM_GROUP } from "../../src/core/ids.ts";
+import { channel, connect } from "../../src/entries/client.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 import { lacks } from "../requirements.ts";
 
@@ -92,6 +96,85 @@ test("every node reports cluster-wide subscribers, but only its own to cluster c
   const counts = await Promise.all(cluster.nodes().map((node) => node.pubsub("NUMSUB", "room")));
   expect(counts.reduce((sum, [, count]) => sum + Number(count), 0)).toBe(3);
   for (const other of [...listeners, client!, cluster]) other.disconnect();
+});
+
+/** What three subscribers of `steps` hear: numbers, and null where they are told. The typed one chooses its node. */
+async function subscribeEachWay(node: TestNode): Promise<readonly (readonly (number | null)[])[]> {
+  const [redis, http, typed]: [(number | null)[], (number | null)[], (number | null)[]] = [[], [], []];
+  const client = connected(node);
+  onTestFinished(() => client.disconnect());
+  await client.subscribe("steps");
+  client.on("message", (_, text) => redis.push(Number(text))).on("close", () => redis.push(null));
+
+  await new Promise((started) => {
+    const request = get(`http://127.0.0.1:${node.ports.http}/v1/channels/listen?channel=steps`, (input) =>
+      createInterface({ input })
+        .on("error", () => http.push(null))
+        .on("line", (line) => {
+          if (line === "event: start") started(null);
+          else if (line === "event: gap") http.push(null);
+          else if (line.startsWith('data: {"channel"')) http.push(Number(JSON.parse(line.slice(6)).message));
+        }),
+    );
+    onTestFinished(() => void request.destroy());
+  });
+
+  const db = await connect(cluster.url, { keyspaces: { steps: channel<number>() } });
+  const events = db.steps.subscribe();
+  await events.started();
+  const reading = (async () => {
+    for await (const event of events) typed.push(event.kind === "message" ? event.value : null);
+  })();
+  onTestFinished(async () => {
+    events.close();
+    await reading;
+    await db.close();
+  });
+  return [redis, http, typed];
+}
+
+test("subscribers hear every message in order through a stall of their node and the death of the leader", async () => {
+  const states = await Promise.all(nodes.map((node) => node.status()));
+  const leader = nodes.find((_, i) =>
+    states[i]!.replicas.some(({ group, role }) => group === SYSTEM_GROUP && role === "leader"),
+  )!;
+  const [stalled, other] = nodes.filter((node) => node !== leader) as [TestNode, TestNode];
+  const [redis, http, typed] = await subscribeEachWay(stalled);
+  const publisher = connected(other);
+  onTestFinished(() => publisher.disconnect());
+  const sent: number[] = [];
+  const publish = (count: number): Promise<unknown> =>
+    Promise.all(
+      Array.from({ length: count }, () => publisher.publish("steps", String(sent.push(sent.length + 1)))),
+    );
+  await publish(10);
+  await stalled.signal("SIGSTOP");
+  onTestFinished(() => stalled.signal("SIGCONT"));
+  await publish(3000);
+  // Until the others have given it up.
+  await until(
+    async () => (await other.status())!.nodes.some(({ membership }) => membership === "dead"),
+    "a verdict",
+  );
+  await publish(10);
+  await stalled.signal("SIGCONT");
+  await until(() => Promise.resolve(redis!.length >= sent.length), "the stalled node to catch up");
+  await leader.signal("SIGKILL");
+  await publish(1);
+  await until(async () => {
+    if ([redis, http, typed].every((heard) => heard!.at(-1) === sent.at(-1))) return true;
+    // The typed client may have been between two nodes.
+    await publish(1);
+    return false;
+  }, "all to hear the last message");
+  expect(redis).toEqual(sent);
+  expect(http).toEqual(sent);
+  // It may have lost its node, but then it was told.
+  expect(
+    typed!.filter((step, i) => step !== null && typed![i - 1] !== null && step !== (typed![i - 1] ?? 0) + 1),
+  ).toEqual([]);
+  cluster.start();
+  await cluster.untilWhole();
 });
 
 test("killing a node does not disturb subscribers and publishers at other nodes", async () => {
