@@ -186,6 +186,8 @@ export const SINCE = {
   timesInMilliseconds: 13,
   /** A script may hold only so much memory at one time. */
   heldMemory: 13,
+  /** `RESTORE` reads both widths of a listpack's sizes, and `DUMP` writes none that a server would misread. */
+  listpackWidths: 13,
   /** In merging shards an increment records the lifetime that it saw, and expires with it. */
   counterLifetimes: 13,
   /** One node orders the messages of all channels, and a shard's replicas pass on what its log publishes. */

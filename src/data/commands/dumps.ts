@@ -50,7 +50,9 @@ function* dump(records: RecordReader, args: Args, context: ShardContext): Work {
   const value = yield* whole.read(records, context, key, header);
   if (value instanceof Failure) return value;
   const body = new ByteWriter();
-  const version = yield* writeValue(body, value);
+  const version = yield* writeValue(body, value, {
+    onlyOldWidths: context.clusterVersion < SINCE.listpackWidths,
+  });
   return body.length > MAX_VALUE_BYTES ? TOO_LARGE : yield* seal(body, version);
 }
 
@@ -82,7 +84,7 @@ function* decode(payload: Uint8Array, version: number): Work<Value | Failure> {
     const value = yield* readValue(
       typeByte,
       input,
-      { elements: maxElements(), bytes: MAX_VALUE_BYTES },
+      { elements: maxElements(), bytes: MAX_VALUE_BYTES, onlyOldWidths: version < SINCE.listpackWidths },
       isFromValkey(payload),
     );
     return value.type === "stream" && value.hasProducers === true ? HAS_PRODUCERS : value;

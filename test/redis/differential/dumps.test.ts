@@ -2,8 +2,9 @@
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { binaryBytes, binaryString, ByteWriter } from "../../../src/core/bytes.ts";
+import { SINCE } from "../../../src/core/versions.ts";
 import { seal } from "../../../src/data/commands/rdb/payload.ts";
-import { Shard } from "../../../src/data/data.testkit.ts";
+import { call, Shard } from "../../../src/data/data.testkit.ts";
 import { atOnce } from "../../../src/data/engine/work.ts";
 import type { TestClient } from "../../../src/server/resp/client.testkit.ts";
 import { tries } from "../../extent.ts";
@@ -117,7 +118,8 @@ describe.skipIf(lacks("redis-server"))("dumps of Redis", () => {
         "k",
         `${(i + 1) ** 5}-${(i + 3) % 4}`,
         `f${i % 2}`,
-        TEXTS[i] ?? i,
+        // Redis 7.0 refuses the dump of a stream with a disputed width.
+        TEXTS[i]?.length === 16_378 ? i : (TEXTS[i] ?? i),
       ]),
       ...[
         "XGROUP CREATE k idle $ MKSTREAM",
@@ -129,6 +131,17 @@ describe.skipIf(lacks("redis-server"))("dumps of Redis", () => {
     );
     return (await redis.call("DUMP", "k")) as string;
   }
+
+  test("until all nodes are upgraded, the log dumps and restores a stream with the widths of Redis 7.0", async () => {
+    const [old, upgraded] = [new Shard(), new Shard()];
+    old.clusterVersion = SINCE.listpackWidths - 1;
+    for (const shard of [old, upgraded]) shard.run("xadd", "k", "1-1", "f", "x".repeat(16_378), "g", "v");
+    const [payload] = old.write(call("dump", "k"));
+    expect(await redis.call("RESTORE", "k", 0, binaryString(payload as Uint8Array), "REPLACE")).toBe("+OK");
+    expect(await redis.call("XREVRANGE", "k", "+", "-")).toEqual(old.run("xrange", "k", "-", "+"));
+    const newer = binaryBytes(upgraded.run("dump", "k") as string);
+    expect(JSON.stringify(old.run("restore", "copy", 0, newer))).toContain("Bad data format");
+  });
 
   test.each([0, 3, 250])(
     "a stream of %i comes back with its groups, and Redis works on with it",

@@ -3,7 +3,7 @@ import { ByteWriter } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { doubleText } from "../../../core/text/double-text.ts";
 import { seal } from "../../../data/commands/rdb/payload.ts";
-import { writeValue } from "../../../data/commands/rdb/writer.ts";
+import { isDisputed, writeValue } from "../../../data/commands/rdb/writer.ts";
 import { atOnce } from "../../../data/engine/work.ts";
 import { idReply } from "../../../data/types/stream/ids.ts";
 import {
@@ -40,24 +40,30 @@ export async function write(server: Server, units: readonly (readonly Words[])[]
   });
 }
 
-export function commandsFor(server: Server, { key, value, offset, expiresAt }: Piece): Words[] {
-  const modern = server.version >= 700;
+/** Null if the piece has to be written by ordinary commands. */
+export function dumpFor(server: Server, { key, value, offset }: Piece): Uint8Array | null {
+  const isKvorum = server.keyspaces.size > 0;
+  // Valkey, which calls itself Redis 7.2, has another format for fields that expire.
+  const readsDump = hasExpiringFields(value) ? server.version >= 704 || isKvorum : server.version >= 700;
+  if (offset > 0 || !readsDump || mergesAt(server, key)) return null;
+  if (bytesOf(value) > 2 * BATCH_BYTES || isDisputed(value)) return null;
+  const body = new ByteWriter();
+  const withActiveTimes = server.version >= 702 || isKvorum;
+  const payload = atOnce(seal(body, atOnce(writeValue(body, value, { withActiveTimes }))));
+  // A keyspace takes the whole payload for one value.
+  return payload.length <= (keyspaceOf(server, key)?.limits.maxValueBytes ?? Infinity) ? payload : null;
+}
+
+export function commandsFor(server: Server, piece: Piece): Words[] {
+  const { key, value, offset, expiresAt } = piece;
   // After every piece, or a key that expires in between would come back for good.
   const expiry: Words[] = expiresAt === null ? [] : [["PEXPIREAT", key, expiresAt]];
   if (value.type === "string")
-    return modern && expiresAt !== null
+    return server.version >= 700 && expiresAt !== null
       ? [["SET", key, value.bytes, "PXAT", expiresAt]]
       : [["SET", key, value.bytes], ...expiry];
-  // Valkey, which calls itself Redis 7.2, has another format for fields that expire.
-  const readsDump = hasExpiringFields(value) ? server.version >= 704 || server.keyspaces.size > 0 : modern;
-  if (offset === 0 && readsDump && !mergesAt(server, key) && bytesOf(value) <= 2 * BATCH_BYTES) {
-    const body = new ByteWriter();
-    const withActiveTimes = server.version >= 702 || server.keyspaces.size > 0;
-    const payload = atOnce(seal(body, atOnce(writeValue(body, value, withActiveTimes))));
-    // A keyspace takes the whole payload for one value.
-    if (payload.length <= (keyspaceOf(server, key)?.limits.maxValueBytes ?? Infinity))
-      return [["RESTORE", key, expiresAt ?? 0, payload, "REPLACE", "ABSTTL"]];
-  }
+  const payload = dumpFor(server, piece);
+  if (payload !== null) return [["RESTORE", key, expiresAt ?? 0, payload, "REPLACE", "ABSTTL"]];
   return [...(offset === 0 ? [["UNLINK", key]] : []), ...additions(server, key, value, offset), ...expiry];
 }
 

@@ -40,7 +40,7 @@ export function* expiringFields(reader: RdbReader, typeByte: number): Generator<
     return;
   }
   const held: Uint8Array[] = [];
-  for (const each of listpack(reader.string())) {
+  for (const each of reader.unpacked(listpack)) {
     if (held.push(each) < 3) continue;
     const [name, value, digits] = held.splice(0);
     check(digits!.length <= 20 && /^\d+$/.test(binaryString(digits!)), "a field's expiry is not a time");

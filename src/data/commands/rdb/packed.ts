@@ -2,7 +2,7 @@
 import { binaryBytes, ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { check, type Input } from "./input.ts";
 
-export type Unpack = (bytes: Uint8Array) => Iterable<Uint8Array>;
+export type Unpack = (bytes: Uint8Array, onlyOldWidths?: boolean) => Iterable<Uint8Array>;
 
 const END = 0xff;
 const LONG_LENGTH = 0xfe;
@@ -48,14 +48,26 @@ function listpackElement(input: ByteReader, code: number): Uint8Array {
   return code === 0xf0 ? input.raw(unsigned(input, 4)) : integerText(input, [2, 3, 4, 8][code - 0xf1]);
 }
 
-/** An entry ends with its size, which takes one more byte at each of these thresholds. */
-const BACK_LENGTH_STEPS = [0, 128, 16_383, 2_097_151, 268_435_455];
+/**
+ * An entry ends with its size, in seven bits a byte. Servers disagree on the three sizes that fill their bytes exactly:
+ * Redis 7.0 puts a zero byte first, while Redis 8.8 and Valkey 9.1 do not. Each crashes on the other's width.
+ */
+const DISPUTED_SIZES = [16_383, 2_097_151, 268_435_455];
+/** What precedes a long string in its entry. */
+const LONG_HEAD_BYTES = 5;
 
-export const listpack: Unpack = (bytes) =>
+export const hasDisputedWidth = ({ length }: Uint8Array): boolean =>
+  DISPUTED_SIZES.includes(LONG_HEAD_BYTES + length);
+
+const widthOf = (size: number): number => Math.ceil((32 - Math.clz32(size)) / 7);
+
+export const listpack: Unpack = (bytes, onlyOldWidths = false) =>
   framed(bytes, 0, (input, code) => {
     const start = input.offset - 1;
     const element = listpackElement(input, code);
-    input.raw(BACK_LENGTH_STEPS.filter((step) => input.offset - start >= step).length);
+    const size = input.offset - start;
+    if (DISPUTED_SIZES.includes(size) && (onlyOldWidths || bytes[input.offset] === 0)) input.u8();
+    input.raw(widthOf(size));
     return element;
   });
 
@@ -64,13 +76,19 @@ export function writeInteger(output: ByteWriter, value: number | bigint, width: 
 }
 
 /** Small integers take one byte: Redis overwrites the flags of stream entries in place. */
-export function listpackOf(elements: readonly (Uint8Array | number | bigint)[]): Uint8Array {
+export function listpackOf(
+  elements: readonly (Uint8Array | number | bigint)[],
+  hasOldWidths: boolean,
+): Uint8Array {
   const body = new ByteWriter();
+  let followsNewWidth = false;
   for (const element of elements) {
     const start = body.length;
     if (typeof element === "object") {
-      body.u8(element.length < 0x40 ? 0x80 | element.length : 0xf0);
-      if (element.length >= 0x40) writeInteger(body, element.length, 4);
+      // Kvorum 1.4.0 skips a byte too many there. It would take a short string for a number, but refuses a long one.
+      const isLong = element.length >= 0x40 || followsNewWidth;
+      body.u8(isLong ? 0xf0 : 0x80 | element.length);
+      if (isLong) writeInteger(body, element.length, 4);
       body.raw(element);
     } else if (element >= 0 && element < 0x80) body.u8(Number(element));
     else {
@@ -78,7 +96,9 @@ export function listpackOf(elements: readonly (Uint8Array | number | bigint)[]):
       writeInteger(body, element, 8);
     }
     const size = body.length - start;
-    const width = BACK_LENGTH_STEPS.filter((step) => size >= step).length;
+    const isDisputed = DISPUTED_SIZES.includes(size);
+    followsNewWidth = isDisputed && !hasOldWidths;
+    const width = widthOf(size) + Number(isDisputed && hasOldWidths);
     for (let i = 1; i <= width; i++) body.u8(((size >> (7 * (width - i))) & 0x7f) | (i > 1 ? 0x80 : 0));
   }
   body.u8(END);

@@ -20,7 +20,7 @@ const single: Layout = (reader) => [reader.string()];
 const packed =
   (unpack: Unpack): Layout =>
   (reader) =>
-    unpack(reader.string());
+    reader.unpacked(unpack);
 const counted = (item: Layout): Layout =>
   function* (reader) {
     for (let left = reader.length(); left > 0; left--) yield* item(reader);
@@ -29,7 +29,7 @@ const counted = (item: Layout): Layout =>
 const quicklistNode: Layout = (reader) => {
   const kind = reader.length();
   check(kind === PLAIN_NODE || kind === PACKED_NODE, "unknown kind of quicklist node");
-  return kind === PLAIN_NODE ? single(reader) : listpack(reader.string());
+  return kind === PLAIN_NODE ? single(reader) : reader.unpacked(listpack);
 };
 
 const binaryScore = (bytes: Uint8Array): number =>

@@ -111,7 +111,7 @@ export class StreamReader {
     const key = this.#reader.string();
     check(key.length === ID_BYTES, "a node has no id");
     const base = decodeId(key);
-    const elements = listpack(this.#reader.string())[Symbol.iterator]();
+    const elements = this.#reader.unpacked(listpack)[Symbol.iterator]();
     const next = (): Uint8Array => {
       const result = elements.next();
       check(result.done !== true, "a node ends early");

@@ -2,13 +2,15 @@
 import { ByteReader, type ByteWriter } from "../../../core/bytes.ts";
 import { charge } from "../../engine/work.ts";
 import { check, type Input, UnsupportedValue } from "./input.ts";
-import { integerText } from "./packed.ts";
+import { integerText, type Unpack } from "./packed.ts";
 
-/** Size limits for one value. */
+/** Limits for one value. */
 export interface Bounds {
   readonly elements: number;
   /** Total size of the value's strings after decompression. */
   readonly bytes: number;
+  /** Reads listpacks as nodes do until all are upgraded (packed.ts). */
+  readonly onlyOldWidths?: boolean;
 }
 
 const SPECIAL_STRING = 0xc0;
@@ -37,6 +39,11 @@ export class RdbReader {
     return first === 0x81
       ? (BigInt(this.input.u32()) << 32n) | BigInt(this.input.u32())
       : BigInt(this.length(first));
+  }
+
+  /** The elements of a string that holds a packed list. */
+  unpacked(unpack: Unpack): Iterable<Uint8Array> {
+    return unpack(this.string(), this.bounds.onlyOldWidths);
   }
 
   string(): Uint8Array {

@@ -4,7 +4,7 @@ import { LONG_MAX } from "../../engine/arguments/numbers.ts";
 import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
 import { encodeId, LAST_SEQUENCE } from "../../types/stream/ids.ts";
 import { writeExpiringHash } from "./expiring-hashes.ts";
-import { listpackOf, writeInteger } from "./packed.ts";
+import { hasDisputedWidth, listpackOf, writeInteger } from "./packed.ts";
 import { BASE_VERSION, NEWEST_VERSION, REDIS_7_4_VERSION } from "./payload.ts";
 import { STREAMS } from "./reader.ts";
 import { writeLength, writeLong, writeString } from "./strings.ts";
@@ -26,19 +26,36 @@ const TYPE_BYTES: Readonly<Record<Exclude<Value["type"], "stream">, number>> = {
 
 const REDIS_7_2_VERSION = 11;
 
+/** Whether no dump of the value suits both older and newer servers (packed.ts). Only streams are written packed. */
+export const isDisputed = (value: Value): boolean =>
+  value.type === "stream" && value.entries.some(({ fields }) => fields.some(hasDisputedWidth));
+
+interface Style {
+  /** Keeps the times at which consumers were last active, which Redis 7.0 does not read. */
+  readonly withActiveTimes?: boolean;
+  /** Writes listpacks as nodes do until all are upgraded. */
+  readonly onlyOldWidths?: boolean;
+}
+
 /**
  * Writes the value, including its type byte, and returns the RDB version that it needs. That is the one of
- * Redis 7.0, unless data would be lost. The active times of consumers are left out unless they are asked for.
+ * Redis 7.0, unless data would be lost. A disputed value gets the version and widths of Redis 8.8, so that any
+ * server either reads it rightly or refuses it.
  */
-export function* writeValue(output: ByteWriter, value: Value, withActiveTimes = false): Work<number> {
+export function* writeValue(
+  output: ByteWriter,
+  value: Value,
+  { withActiveTimes = false, onlyOldWidths = false }: Style,
+): Work<number> {
   if (value.type === "stream") {
-    const [revision, version] = hasReleased(value)
-      ? [5, NEWEST_VERSION]
-      : withActiveTimes
-        ? [3, REDIS_7_2_VERSION]
-        : [2, BASE_VERSION];
+    const [revision, version] =
+      hasReleased(value) || (!onlyOldWidths && isDisputed(value))
+        ? [5, NEWEST_VERSION]
+        : withActiveTimes
+          ? [3, REDIS_7_2_VERSION]
+          : [2, BASE_VERSION];
     output.u8(STREAMS[revision - 1]!);
-    yield* writeStream(output, value, revision);
+    yield* writeStream(output, value, revision, onlyOldWidths);
     return version;
   }
   if (hasExpiringFields(value)) {
@@ -73,7 +90,7 @@ function writeId(output: ByteWriter, id: bigint): void {
   writeLong(output, id & LAST_SEQUENCE);
 }
 
-function writeNode(output: ByteWriter, entries: StreamValue["entries"]): void {
+function writeNode(output: ByteWriter, entries: StreamValue["entries"], hasOldWidths: boolean): void {
   const base = entries[0]!.id;
   const elements = entries.flatMap(({ id, fields }) => [
     0,
@@ -84,7 +101,7 @@ function writeNode(output: ByteWriter, entries: StreamValue["entries"]): void {
     fields.length + 4,
   ]);
   writeString(output, encodeId(base));
-  writeString(output, listpackOf([entries.length, 0, 0, 0, ...elements]));
+  writeString(output, listpackOf([entries.length, 0, 0, 0, ...elements], hasOldWidths));
 }
 
 function* writeGroup(output: ByteWriter, group: GroupValue, revision: number): Work<void> {
@@ -114,12 +131,17 @@ function* writeGroup(output: ByteWriter, group: GroupValue, revision: number): W
 }
 
 /** Writes a stream as Redis does (see stream-reader.ts), but shares no field names. */
-function* writeStream(output: ByteWriter, stream: StreamValue, revision: number): Work<void> {
+function* writeStream(
+  output: ByteWriter,
+  stream: StreamValue,
+  revision: number,
+  hasOldWidths: boolean,
+): Work<void> {
   const { entries, groups } = stream;
   writeLength(output, Math.ceil(entries.length / NODE_ENTRIES));
   for (let at = 0; at < entries.length; at += NODE_ENTRIES) {
     if (at > 0 && endsPiece(at)) yield;
-    writeNode(output, entries.slice(at, at + NODE_ENTRIES));
+    writeNode(output, entries.slice(at, at + NODE_ENTRIES), hasOldWidths);
   }
   writeLength(output, entries.length);
   for (const id of [stream.lastId, entries[0]?.id ?? 0n, stream.maxDeletedId]) writeId(output, id);
