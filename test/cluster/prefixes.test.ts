@@ -73,7 +73,7 @@ soakTest("keys that 0.2.0 has hidden are named until they are taken over", async
 
   await expect.poll(() => cli("doctor")).toMatch(/carts hides 2 keys[^]*kvorum keyspace take-over carts/);
   expect(await cli("export ~/first.jsonl")).toMatch(
-    /^error: .*left out: 2 keys of default that carts hides/m,
+    /^error: .*cannot copy 2 keys of default that carts hides/m,
   );
   expect(await cli("keyspace take-over carts")).toMatch(/still hidden.*taken over 1 key/);
   expect(await cli("keyspace take-over carts --discard")).toMatch(/^ok /);

@@ -1,8 +1,9 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import type { Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
+import { withoutMarks } from "../../../src/cli/tools/transfer/marks.testkit.ts";
 import { startRedis } from "../../redis/differential/redis.testkit.ts";
 import { lacks } from "../../requirements.ts";
 import { contents, FAR, LIBRARY, numbered, PASSWORD, Stage } from "./stage.testkit.ts";
@@ -72,7 +73,7 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     expect(await contents(redis)).toEqual(expected);
   });
 
-  test("a file gets all siblings, and a server the latest, with the names of their keys", async () => {
+  test("a file gets all siblings, and a server the latest only if the loss is accepted", async () => {
     await stage.ok("keyspace create carts --replication gossip --conflicts siblings --shards 1");
     await stage.writeConcurrently("set", "carts:a");
     await stage.writeConcurrently("hset", "carts:b", "f");
@@ -80,19 +81,21 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     await stage.kvorum.set("carts:c", "alone");
     const file = stage.path("siblings.jsonl");
     await stage.ok(`export ${file}`);
-    const lines = readFileSync(file, "utf8").trim().split("\n").sort();
+    const lines = withoutMarks(readFileSync(file, "utf8")).trim().split("\n").sort();
     const values = ["3", "2", "1"];
     expect(lines.map((line): unknown => JSON.parse(line))).toEqual([
       { key: "carts:a", type: "string", value: "3", siblings: [{ values }] },
       { key: "carts:b", type: "hash", value: { e: "alone", f: "3" }, siblings: [{ field: "f", values }] },
       { key: "carts:c", type: "string", value: "alone" },
     ]);
-    for (const line of [`export ${stage.url}`, `import ${file} --existing replace`])
-      expect(await stage.start(line).ended).toEqual({
+    for (const line of [`export ${stage.url}`, `import ${file} --existing replace`]) {
+      expect(await stage.fails(line)).toMatch(/cannot copy all of 2 keys[^]*Nothing was written/);
+      expect(await stage.start(`${line} --skip-unsupported`).ended).toEqual({
         code: 0,
         out: expect.stringMatching(/2 keys.* copied in part/),
         err: expect.stringContaining('"carts:b": without the siblings'),
       });
+    }
   });
 
   test("an empty list of siblings loses nothing, and anything but a list is refused", async () => {
@@ -152,7 +155,7 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     expect(await stage.ok(`import ${url} --prefix likes: --skip-unsupported`)).toContain("10 compared");
     expect(await stage.ok(`import ${url} --prefix flags: --skip-unsupported`)).toContain("5 compared");
     expect((await contents(kvorum))["likes:zset"]).toEqual((await contents(redis))["zset"]);
-    expect(await stage.ok("export - --keyspace likes --match *:num*")).toBe(
+    expect(withoutMarks(await stage.ok("export - --keyspace likes --match *:num*"))).toBe(
       '{"key":"likes:number","type":"string","value":"9007199254740993"}\n',
     );
     expect(await stage.fails("import -", '{"key":"likes:s","type":"set","value":[1],"ttl":9000}')).toContain(
@@ -221,10 +224,53 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     await kvorum.flushall();
     await stage.ok("import -", Buffer.from(lines));
     expect([await inDatabase(kvorum, 0), await inDatabase(kvorum, 5)]).toEqual([null, "three"]);
-    await stage.ok(`import ${url}/3 --prefix a:`);
-    await stage.ok("import - --db 3 --prefix b:", file);
+    await stage.ok(`import ${url}/3 --kvorum-db 0 --prefix a:`);
+    await stage.ok("import - --db 3 --kvorum-db 0 --prefix b:", file);
     await stage.ok("import - --db 0", file);
     expect(await kvorum.mget("a:k", "b:k", "k")).toEqual(["three", "three", "zero"]);
+  });
+
+  test.each([
+    ["import - --db 3", "Add --kvorum-db 3"],
+    ["import URL/3", "Add --kvorum-db 3"],
+    ["import URL/3 --live", "Add --kvorum-db 3"],
+    ["export URL/3", "Add --kvorum-db 3"],
+    ["export - --kvorum-db 3", "Add --db 3"],
+    ["import URL/3 --db 4 --kvorum-db 4", "--db names 4"],
+    ["import --switch --db 3", "--db"],
+    ["import URL --switch", "takes no source"],
+    ["import - --strict", "Leave it out"],
+  ])("%s is refused with the step to take", async (line, step) => {
+    expect(await stage.fails(line.replace("URL", stage.url), "", 2)).toContain(step);
+  });
+
+  test("no part of an export passes for the whole, but its lines may be sorted, joined and added to", async () => {
+    const { kvorum } = stage;
+    await kvorum.mset("a", 1, "b", 2);
+    const lines = (await stage.ok("export -")).split(/(?<=\n)/);
+    await kvorum.flushall();
+    const cuts = lines.map((_, at) => lines.slice(0, at));
+    for (const part of [...cuts, lines.slice(2), [...cuts[1]!, ...lines]])
+      expect(await stage.fails("import -", part.join(""))).toMatch(/is empty|only a part of an export/);
+    const object = '{"object":"o"}\n';
+    expect(await stage.fails("import -", lines[0]! + object)).toContain("lacks the last line");
+    expect(await kvorum.dbsize()).toBe(0);
+    const joined = [...lines.toSorted(), lines[0], object, lines.at(-1), '{"key":"c","value":3}'];
+    expect(await stage.ok("import -", joined.join(""))).toMatch(/1 object written; 3 keys written/);
+  });
+
+  test("an export is private, also over a public file and the remains of an earlier one", async () => {
+    const file = stage.path("private.jsonl");
+    for (const each of [file, `${file}.${process.pid}.partial`]) writeFileSync(each, "", { mode: 0o644 });
+    await stage.ok(`export ${file} --existing replace`);
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+  });
+
+  test("a replica that has lost its master is refused", async () => {
+    const [port] = await freePorts(1);
+    await stage.redis.replicaof("127.0.0.1", port!);
+    onTestFinished(async () => void (await stage.redis.replicaof("NO", "ONE")));
+    expect(await stage.fails(`import ${stage.url}`)).toContain("cut off from its master");
   });
 
   test("function libraries are copied too", async () => {
@@ -252,6 +298,9 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     const module = `\x07\x01m\x81${Buffer.from("ReJSON-RLAA", "base64url").toString("latin1")}\x05\x02{}\x02\x01\0`;
     const file = rdb("0012", `${module}\0\x01a\x01b`);
     expect(await stage.fails("import -", file)).toMatch(/"m": a value of a module \(ReJSON-RL\)/);
+    expect(await stage.fails("import -", rdb("0014", "\x63\x01k\0"))).toContain(
+      '"k" has the unknown type 99',
+    );
     expect(await stage.kvorum.dbsize()).toBe(0);
     await stage.ok("import - --skip-unsupported", file);
     expect(await stage.kvorum.keys("*")).toEqual(["a"]);
@@ -279,6 +328,8 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     ['{"key":"b","value":1,"expires":5}', 'unknown field "expires"'],
     ['{"key":"b","value":1,"expiresAt":1900000000}', "not seconds"],
     ['{"key":"b","value":1,"expiresAt":"2031-02-30T00:00Z"}', "expiresAt"],
+    ['{"key":"b","value":1,"ttl":1900000000}', "a point in time"],
+    ['{"key":"b","value":1,"ttl":1900000000000}', "a point in time"],
     ['{"key":"b","value":[1]}', 'needs a "type"'],
     ['{"key":"b","value":"\\ud800"}', "surrogate"],
     ['{"key":"b","value":{"base64":"?"}}', "not base64"],
@@ -343,6 +394,10 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
         '"audit": a ledger',
         '"mail": a queue',
       ]);
+    const piped = await stage.start("export -").ended;
+    expect(await stage.fails("import - --existing replace", piped.out)).toContain("only a part of an export");
+    await stage.fails(`export ${stage.path("part.jsonl")}`);
+    expect(existsSync(stage.path("part.jsonl"))).toBe(false);
     expect(await stage.ok(`export ${stage.url} --skip-unsupported`)).toMatch(
       /1 key written, 2 keys .* left out/,
     );

@@ -1,6 +1,7 @@
-/** Imports from Redis 8 and Valkey 9, whose files and dumps have types that Redis 7.0 lacks. */
+/** Imports from and exports to Redis 8 and Valkey 9, whose files and dumps differ from those of Redis 7.0. */
+import { readdirSync } from "node:fs";
 import type { Redis } from "ioredis";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { lacks } from "../../requirements.ts";
 import { contents, numbered, Stage } from "./stage.testkit.ts";
 
@@ -37,6 +38,9 @@ async function expectCopies(stage: Stage): Promise<void> {
     expect(await pendingOf(kvorum)).toEqual(await pendingOf(redis));
     expect(((await kvorum.xinfo("CONSUMERS", "jobs", "g")) as unknown[][])[1]!.at(-1)).toBe(-1);
   }
+  await redis.flushall();
+  expect(await stage.ok(`export ${url}`)).toBe("ok  7 keys written; 7 compared, all equal\n");
+  expect(await contents(redis)).toEqual(await contents(kvorum));
   await kvorum.restore("copy", 0, await redis.dumpBuffer("jobs"));
   expect(await kvorum.xlen("copy")).toBe(await redis.xlen("jobs"));
 }
@@ -73,6 +77,53 @@ async function expectFieldsToExpire(stage: Stage): Promise<void> {
   expect(await stage.fails(`import ${url} --compare-only`)).toContain("other fields that expire");
 }
 
+for (const server of ["redis-server", "redis8", "valkey9"] as const)
+  describe.skipIf(lacks(server))(`the encodings of ${server}`, () => {
+    const stage = new Stage(server);
+
+    test.each([16_378, 2_097_146])(
+      "elements of %i bytes, on which servers disagree, go both ways",
+      async (length) => {
+        const { redis, kvorum, url } = stage;
+        const value = "x".repeat(length);
+        await redis.xadd("stream", "1-1", "body", value, "kind", "mail");
+        await redis.rpush("list", value, "next");
+        await redis.save();
+        const expected = await contents(redis);
+        await stage.ok(`import ${stage.path("dump.rdb")}`);
+        expect(await contents(kvorum)).toEqual(expected);
+        for (const from of [redis, kvorum]) {
+          await kvorum.restore("stream", 0, await from.dumpBuffer("stream"), "REPLACE");
+          expect(await contents(kvorum)).toEqual(expected);
+        }
+        await redis.flushall();
+        await stage.ok(`export ${url}`);
+        expect(await contents(redis)).toEqual(expected);
+        const restored = redis.restore("stream", 0, await kvorum.dumpBuffer("stream"), "REPLACE");
+        expect(await restored.catch(String)).toMatch(server === "redis8" ? "OK" : "payload version");
+        expect(await contents(redis)).toEqual(expected);
+      },
+    );
+
+    test("no file of an append-only log passes for the data", async () => {
+      const { redis, kvorum } = stage;
+      await redis.set("a", "old");
+      await redis.config("SET", "appendfsync", "always", "appendonly", "yes");
+      onTestFinished(async () => void (await redis.config("SET", "appendonly", "no")));
+      await expect
+        .poll(() => redis.info("persistence"))
+        .toMatch(/aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/);
+      await redis.set("a", "new");
+      const files = readdirSync(stage.path("appendonlydir"));
+      expect(files).toHaveLength(3);
+      for (const file of files)
+        expect(await stage.fails(`import ${stage.path(`appendonlydir/${file}`)}`)).toContain(
+          "append-only log",
+        );
+      expect(await kvorum.dbsize()).toBe(0);
+    });
+  });
+
 describe.skipIf(lacks("valkey9"))("Valkey 9", () => {
   const stage = new Stage("valkey9");
 
@@ -81,6 +132,9 @@ describe.skipIf(lacks("valkey9"))("Valkey 9", () => {
     await expectCopies(stage);
     const moving = Buffer.from("VALKEY080\xf3", "latin1");
     expect(await stage.fails("import -", moving)).toContain("while slots were moving");
+    const foreign = Buffer.from("VALKEY080\x1a\x01k", "latin1");
+    expect(await stage.fails("import -", foreign)).toContain('"k" has the unknown type 26');
+    expect(await stage.fails("import -", "VALKEY081")).toContain("RDB version 81");
   });
 
   test("fields keep their expiry through every kind of import and export", () => expectFieldsToExpire(stage));
@@ -112,11 +166,13 @@ describe.skipIf(lacks("redis8"))("Redis 8", () => {
 
   test("fields keep their expiry through every kind of import and export", () => expectFieldsToExpire(stage));
 
-  test("a stream copied in pieces keeps ownerless entries, and what it loses is reported", async () => {
+  test("a stream copied in pieces keeps ownerless entries, and what it would lose is refused", async () => {
     const { redis, kvorum, url } = stage;
     await send(redis, ...EVERY_TYPE, "XNACK jobs g FAIL IDS 1 3", "XDEL jobs 2");
     for (const name of numbered(12)) await redis.xadd("jobs", "*", name, "v".repeat(100_000));
-    expect(await stage.ok(`import ${url}`)).toContain("without the pending ids of deleted entries: 1");
+    expect(await stage.fails(`import ${url}`)).toContain("without the pending ids of deleted entries: 1");
+    expect(await kvorum.dbsize()).toBe(0);
+    expect(await stage.ok(`import ${url} --skip-unsupported`)).toContain("copied in part");
     expect(await pendingOf(kvorum)).toEqual((await pendingOf(redis)).toSpliced(1, 1));
   });
 
@@ -136,7 +192,8 @@ describe.skipIf(lacks("redis8"))("Redis 8", () => {
     }
     await expect(kvorum.restore("once", 0, await redis.dumpBuffer("once"))).rejects.toThrow("producers");
     const file = Buffer.from(`REDIS0013\xf3\x01meta\x02\x05\0\0\x01k\x01v\xff${"\0".repeat(8)}`, "latin1");
-    expect(await stage.ok("import -", file)).toContain("what modules have attached to it: 1");
+    expect(await stage.fails("import -", file)).toContain("what modules have attached to it: 1");
+    await stage.ok("import - --skip-unsupported", file);
     expect(await kvorum.get("k")).toBe("v");
   });
 });

@@ -36,7 +36,10 @@ const withCommonOptions = (target: Command): Command =>
         "replace",
       ]).default("refuse"),
     )
-    .option("--skip-unsupported", "name what cannot be copied, and go on without it")
+    .option(
+      "--skip-unsupported",
+      "name the keys, or their parts, that cannot be copied, and go on without them",
+    )
     .option("--no-functions", "leave out libraries of functions")
     .option("--dry-run", "check everything, write nothing")
     .option("--no-compare", "leave out the comparison at the end")
@@ -50,9 +53,7 @@ const withCommonOptions = (target: Command): Command =>
     .addOption(
       selector("--db <number>", "only this database of Redis or of the file (default: all)", database),
     )
-    .addOption(
-      selector("--kvorum-db <number>", "the database of Kvorum that goes with it (default: 0)", ownDatabase),
-    )
+    .addOption(selector("--kvorum-db <number>", "the database of Kvorum that goes with it", ownDatabase))
     .option("--redis-password-file <file>", "file with the password for Redis (or REDISCLI_AUTH)")
     .option("--redis-ca <file>", "use TLS with Redis, and trust this certificate authority")
     .option("--redis-cert <file>", "client certificate for Redis")
@@ -62,11 +63,10 @@ const withCommonOptions = (target: Command): Command =>
 export function defineImport(target: Command, context: CliContext): void {
   withCommonOptions(target)
     .option("--as-written", "store fields and rows as the file has them, whatever their class holds")
-    .addOption(
-      new Option("--strict", "convert or refuse the values of objects that would get a warning").conflicts(
-        "asWritten",
-      ),
-    )
+    .addOption(new Option("--strict").hideHelp())
+    .on("option:strict", () => {
+      throw usage("--strict is gone, since every import is strict", "Leave it out.");
+    })
     .option("--live", "follow the changes of Redis until --switch; nothing expires here before")
     .addOption(
       new Option("--switch", "finish the live import that is running: set expiries, compare").conflicts([
@@ -74,6 +74,10 @@ export function defineImport(target: Command, context: CliContext): void {
         "dryRun",
         "compareOnly",
         "compare",
+        "db",
+        "kvorumDb",
+        "match",
+        "prefix",
       ]),
     )
     .option("--state <path>", `folder from which a live import resumes (default: ${DEFAULT_STATE})`)

@@ -13,7 +13,6 @@ import { ahead, BATCH_KEYS, type Items, type Piece } from "./items.ts";
 import { pairsOf } from "./link.ts";
 import { NameSet } from "./name-set.ts";
 import { readExpecting } from "./reading.ts";
-import type { Findings } from "./report.ts";
 import type { Server } from "./server.ts";
 
 /** The sum of the hashes of a key's elements. */
@@ -134,33 +133,35 @@ async function* digests(items: Items, version: number): AsyncGenerator<Digest[]>
   yield batch;
 }
 
-function difference(ours: Digest, theirs: Digest | undefined, toleranceMs: number): string | null {
-  const soon = Date.now() + toleranceMs;
+function difference(ours: Digest, theirs: Digest | undefined, isPartial: boolean): string | null {
+  const soon = Date.now() + EXPIRY_TOLERANCE_MS;
   if (theirs === undefined)
     return Math.min(ours.expiresAt ?? Infinity, ours.lastDeadline) <= soon ? null : "missing";
   if (ours.type !== theirs.type) return "another type";
   if (ours.high !== theirs.high || ours.low !== theirs.low || ours.lastId !== theirs.lastId)
     return "another value";
-  if (ours.counters !== theirs.counters || ours.pendingDeleted < theirs.pendingDeleted)
-    return "another value";
+  const lacking = ours.pendingDeleted - theirs.pendingDeleted;
+  if (ours.counters !== theirs.counters || lacking < 0 || (lacking > 0 && !isPartial)) return "another value";
   // Fields may have expired between the two readings.
   for (const second of [...(ours.expiring?.keys() ?? []), ...(theirs.expiring?.keys() ?? [])])
     if (second > soon && ours.expiring?.get(second) !== theirs.expiring?.get(second))
       return "other fields that expire";
-  return Math.abs((ours.expiresAt ?? 0) - (theirs.expiresAt ?? 0)) > toleranceMs ? "another expiry" : null;
+  return Math.abs((ours.expiresAt ?? 0) - (theirs.expiresAt ?? 0)) > EXPIRY_TOLERANCE_MS
+    ? "another expiry"
+    : null;
 }
 
 /** Redis 6 tells only the time that is left, and clocks differ. */
 const EXPIRY_TOLERANCE_MS = 2_000;
 
 /**
- * For each key of `items`, how the target differs; null if it does not. `partial` gets the keys that lack only what
+ * For each key of `items`, how the target differs; null if it does not. `partial` has the keys that may lack what
  * could not be copied.
  */
 export async function* compare(
   items: Items,
   target: Server,
-  partial: Findings,
+  partial: NameSet,
 ): AsyncGenerator<(readonly [key: string, difference: string | null])[]> {
   for await (const batch of ahead(digests(items, target.version))) {
     const found = new Map<string, Digest>();
@@ -173,9 +174,6 @@ export async function* compare(
       target.version,
     ))
       for (const digest of some) found.set(digest.key, digest);
-    for (const { key, pendingDeleted } of batch)
-      if (pendingDeleted > (found.get(key)?.pendingDeleted ?? Infinity))
-        partial.add(key, "without the pending ids of deleted entries");
-    yield batch.map((ours) => [ours.key, difference(ours, found.get(ours.key), EXPIRY_TOLERANCE_MS)]);
+    yield batch.map((ours) => [ours.key, difference(ours, found.get(ours.key), partial.has(ours.key))]);
   }
 }

@@ -13,8 +13,11 @@ import { typedPath } from "../../shared/input/text-file.ts";
 import { inputName, unpacked } from "../../shared/input/text-stream.ts";
 import type { Source } from "./items.ts";
 import { jsonFile } from "./json-file.ts";
-import { rdbFile } from "./rdb-file.ts";
+import { appendOnlyRefusal, rdbFile } from "./rdb-file.ts";
 import type { TransferReport } from "./report.ts";
+
+/** A command, a time stamp, or the first word of a manifest. */
+const APPEND_ONLY_START = /^(\*\d+\r\n|#TS:|file )/;
 
 const startOf = async (path: string): Promise<string> =>
   (await buffer(createReadStream(path, { end: 5 }))).toString("latin1");
@@ -38,13 +41,14 @@ export async function openFile(
       await pipeline(unpacked(input), createWriteStream(path));
     }
     const start = await startOf(path);
-    if (start === "") report.say(`note: ${name} is empty`);
+    if (APPEND_ONLY_START.test(start)) throw appendOnlyRefusal(name);
     const isRdb = /^(REDIS|VALKEY)/.test(start);
     return (db) =>
       isRdb
         ? rdbFile(path, name, db, (text) => report.say(text))
         : jsonFile(path, name, db, (read) => report.advance("reading", read));
   } catch (error) {
+    if (error instanceof CliError) throw error;
     const why = codeOf(error) === "ENOENT" ? "there is no such file" : messageOf(error);
     // It may be an address with a password that lacks its redis://.
     throw usage(
@@ -78,7 +82,9 @@ export async function saveText(
     throw usage(`${file} exists`, "Name another file, or add --existing replace.");
   const partial = `${path}.${process.pid}.partial`;
   try {
-    const output = createWriteStream(partial, { mode: 0o600, flush: true });
+    // A file that is left under this name would keep its mode.
+    await rm(partial, { force: true });
+    const output = createWriteStream(partial, { flags: "wx", mode: 0o600, flush: true });
     await (/\.gz$/i.test(path) ? pipeline(text, createGzip(), output) : pipeline(text, output));
     await rename(partial, path);
   } catch (error) {

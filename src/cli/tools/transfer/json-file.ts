@@ -9,12 +9,15 @@ import { CliError } from "../../shared/failure.ts";
 import { textPieces } from "../../shared/input/text-stream.ts";
 import { countOf, type LineFile, type Piece, quoted, type Source } from "./items.ts";
 import { bytes, list, pairs, parseExactly, record, timeOf, valueOf } from "./json-values.ts";
+import { MARKS } from "./json-writer.ts";
 import { NameSet } from "./name-set.ts";
 import { isOfObject } from "./objects/lines.ts";
 import { SIBLINGS } from "./siblings.ts";
 
 /** The largest value fits, with every byte escaped. */
 const MAX_LINE_LENGTH = 300_000_000;
+/** Over 31 years. As seconds or milliseconds since 1970, every time after 2001 is above it. */
+const MAX_TTL_SECONDS = 1e9;
 const LINE_ADVICE =
   `Each line is one JSON object, as {"key": "a", "value": "b"}. ` +
   `jq -c '.[]' makes lines of an array, and jq -c . joins an object that spans several lines.`;
@@ -49,6 +52,10 @@ function expiryOf(at: unknown, ttl: unknown, now: number): number | null {
   // As the command TTL says of a key that does not expire.
   if (ttl !== null && ttl !== "-1") {
     check(at === null, "give ttl or expiresAt, not both");
+    check(
+      !(Number(ttl) >= MAX_TTL_SECONDS),
+      "ttl counts seconds from now, but this is a point in time; give it as expiresAt, in milliseconds since 1970",
+    );
     const time = now + Math.ceil(1_000 * Number(ttl));
     check(
       typeof ttl === "string" && time > now && Number.isSafeInteger(time),
@@ -96,15 +103,21 @@ class LineReader {
   #last: Piece | null = null;
   /** The database of the last key. */
   db = 0;
+  /** Exports that have begun, less those that have ended. They are counted, since lines may be sorted or joined. */
+  openExports = 0;
 
-  /** A piece, or the code of a library. */
-  read(line: string, now: number): Piece | string {
+  /** A piece, the code of a library, or null for the first or last line of an export. */
+  read(line: string, now: number): Piece | string | null {
     const given = record(parseExactly(line), "a line", FIELDS);
     const type = bytes(given.type ?? "string", "the type")
       .toString()
       .trim()
       .toLowerCase();
     if (type === "library") return bytes(given.value, "the value").toString();
+    if (given.key === undefined && (type === MARKS.first || type === MARKS.last)) {
+      this.openExports += type === MARKS.first ? 1 : -1;
+      return null;
+    }
     const key = bytes(given.key, "the key").toString("latin1");
     const db = databaseOf(given.db ?? "0");
     const before = given.append === true && db === this.db ? this.#last : null;
@@ -163,6 +176,13 @@ function lineFile(path: string, name: string): LineFile {
   };
 }
 
+function incomplete(name: string, lacking: keyof typeof MARKS): CliError {
+  return new CliError(
+    `${name} is only a part of an export: it lacks the ${lacking} line, {"type":"${MARKS[lacking]}"}`,
+    "Nothing was written. Export again. If you have cut the file on purpose, add that line.",
+  );
+}
+
 /** `onObjects` is told the progress while lines of objects are passed over. */
 export function jsonFile(path: string, name: string, db: number, onObjects?: (read: Amount) => void): Source {
   const file = lineFile(path, name);
@@ -180,7 +200,9 @@ export function jsonFile(path: string, name: string, db: number, onObjects?: (re
     async *items() {
       const reader = new LineReader();
       let last = 0;
+      let isEmpty = true;
       for await (const lines of file.lines()) {
+        isEmpty &&= lines.length === 0;
         for (const [number, line] of lines)
           try {
             if (number > lastKeyLine) return;
@@ -188,10 +210,10 @@ export function jsonFile(path: string, name: string, db: number, onObjects?: (re
               hasObjects = true;
               continue;
             }
-            last = number;
             const read = reader.read(line, now);
+            if (read !== null) last = number;
             if (typeof read === "string") libraries.add(read);
-            else {
+            else if (read !== null) {
               databases.add(reader.db);
               if (reader.db === db) yield read;
             }
@@ -201,6 +223,10 @@ export function jsonFile(path: string, name: string, db: number, onObjects?: (re
           }
         if (last < (lines[0]?.[0] ?? 0)) onObjects?.(file.bytesRead());
       }
+      // An export that fails at once leaves this in a pipe.
+      if (isEmpty)
+        throw new CliError(`${name} is empty`, "Check whether the program that wrote it has failed.");
+      if (reader.openExports !== 0) throw incomplete(name, reader.openExports > 0 ? "last" : "first");
       if (hasObjects) lastKeyLine = last;
     },
   };

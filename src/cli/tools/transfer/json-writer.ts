@@ -66,6 +66,11 @@ const deadlinesOf = ({ elements, deadlines }: ExpiringHash): unknown =>
 
 const line = (record: object): string => `${printable(JSON.stringify(record))}\n`;
 
+/** The types of the lines around an export, by which an import tells a whole one from a part. */
+export const MARKS = { first: "export", last: "end" } as const;
+
+export const markLine = (which: keyof typeof MARKS): string => line({ type: MARKS[which] });
+
 export const libraryLine = (code: string): string => line({ type: "library", value: code });
 
 export const pieceLine = ({ key, value, offset, expiresAt, siblings }: Piece, db = 0): string =>

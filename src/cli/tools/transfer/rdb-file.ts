@@ -13,7 +13,7 @@ import {
 import { check, type Input } from "../../../data/commands/rdb/input.ts";
 import { unsigned } from "../../../data/commands/rdb/packed.ts";
 import { advanceCrc, CRC_BYTES, NEWEST_VERSION, VALKEY_VERSION } from "../../../data/commands/rdb/payload.ts";
-import { COLLECTIONS, STREAMS, UNSUPPORTED } from "../../../data/commands/rdb/reader.ts";
+import { COLLECTIONS, FIRST_EXPIRING_TYPE, STREAMS, UNSUPPORTED } from "../../../data/commands/rdb/reader.ts";
 import { StreamReader } from "../../../data/commands/rdb/stream-reader.ts";
 import { RdbReader } from "../../../data/commands/rdb/strings.ts";
 import { atOnce } from "../../../data/engine/work.ts";
@@ -154,11 +154,14 @@ function* collectionPieces(
   if (strings.length > 0) yield piece(strings);
 }
 
+const unknownType = (key: string, type: number): CodecError =>
+  new CodecError(`${quoted(key)} has the unknown type ${type}`);
+
 function piecesOf(reader: RdbReader, type: number, key: string): Iterable<Value> {
   if (type === TYPE.string) return [{ type: "string", bytes: reader.string() }];
   if (STREAMS.includes(type)) return streamPieces(reader, STREAMS.indexOf(type) + 1);
   const encoding = COLLECTIONS[type];
-  if (encoding === undefined) throw new CodecError(`${quoted(key)} has the unknown type ${type}`);
+  if (encoding === undefined) throw unknownType(key, type);
   return collectionPieces(reader, encoding);
 }
 
@@ -169,8 +172,10 @@ function* itemsOfKey(
   isValkey: boolean,
 ): Generator<Item> {
   const key = binaryString(reader.string());
-  const why = UNSUPPORTED.find(([, types]) => types.includes(type))?.[0];
   const fieldsExpire = isExpiringHash(type, isValkey);
+  // From here on, Valkey gives the numbers meanings of its own.
+  if (isValkey && type >= FIRST_EXPIRING_TYPE && !fieldsExpire) throw unknownType(key, type);
+  const why = UNSUPPORTED.find(([, types]) => types.includes(type))?.[0];
   if (fieldsExpire || why === undefined) {
     let offset = 0;
     for (const value of fieldsExpire ? expiringHashPieces(reader, type) : piecesOf(reader, type, key)) {
@@ -184,6 +189,12 @@ function* itemsOfKey(
     yield { kind: "unfit", key, why };
   }
 }
+
+export const appendOnlyRefusal = (name: string): CliError =>
+  new CliError(
+    `${name} belongs to an append-only log, of which each file has only a part of the data`,
+    "Nothing was written. Import from the running Redis, or the file that its SAVE or `redis-cli --rdb` writes.",
+  );
 
 export function rdbFile(path: string, name: string, chosen: number, note: (text: string) => void): Source {
   const libraries = new Set<string>();
@@ -201,8 +212,10 @@ export function rdbFile(path: string, name: string, chosen: number, note: (text:
       else if (code === OPCODE.library) libraries.add(asBuffer(reader.string()).toString());
       else if (code === OPCODE.frequency) input.u8();
       else if (code === OPCODE.idle) reader.length();
-      else if (code === OPCODE.aux) for (let i = 0; i < 2; i++) reader.string();
-      else if (code === OPCODE.sizes) for (let i = 0; i < 2; i++) reader.length();
+      else if (code === OPCODE.aux) {
+        const [field, value] = [binaryString(reader.string()), binaryString(reader.string())];
+        if (field === "aof-base" && value !== "0") throw appendOnlyRefusal(name);
+      } else if (code === OPCODE.sizes) for (let i = 0; i < 2; i++) reader.length();
       else if (code === OPCODE.slot) for (let i = 0; i < 3; i++) reader.length();
       else if (code === OPCODE.keyMetadata) {
         if (isValkey)

@@ -22,7 +22,7 @@ import { openCluster } from "./cluster.ts";
 import { openFile, saveText } from "./files.ts";
 import { checkSurvival, incarnationOf } from "./incarnation.ts";
 import { binaryOf, inBatches, quoted, type Source } from "./items.ts";
-import { libraryLine, pieceLine } from "./json-writer.ts";
+import { libraryLine, markLine, pieceLine } from "./json-writer.ts";
 import { librariesOf } from "./libraries.ts";
 import { listOf, textOf } from "./link.ts";
 import { Mirror } from "./mirror.ts";
@@ -49,7 +49,6 @@ export interface Flags extends RedisFlags, DatabaseFlags {
   readonly compare: boolean;
   readonly compareOnly?: true;
   readonly asWritten?: true;
-  readonly strict?: true;
   readonly dryRun?: true;
   readonly verbose?: true;
   readonly live?: true;
@@ -75,7 +74,6 @@ const choicesOf = (flags: Flags): Choices => ({
   ),
   existing: flags.existing,
   asWritten: flags.asWritten === true,
-  strict: flags.strict === true,
   skipUnsupported: flags.skipUnsupported === true,
   functions: flags.functions && flags.match === undefined && flags.keyspace === undefined,
 });
@@ -216,8 +214,11 @@ async function copyLive(
 }
 
 function withDatabaseOf(address: string, flags: Flags): Flags {
-  const db = flags.db ?? databaseIn(address);
-  return db === undefined ? flags : { ...flags, db };
+  const db = databaseIn(address);
+  if (db === undefined) return flags;
+  if ((flags.db ?? db) !== db)
+    throw usage(`the address names database ${db}, and --db names ${flags.db}`, "Leave out one of them.");
+  return { ...flags, db };
 }
 
 export async function runImport(
@@ -228,18 +229,22 @@ export async function runImport(
 ): Promise<string> {
   const flags = withDatabaseOf(from ?? "", given);
   const state = new State(resolve(flags.state ?? DEFAULT_STATE));
-  if (flags.switch === true) return state.requestSwitch(report);
+  const clusterAt = (db: number): Promise<Server> =>
+    openCluster(respAddresses(flags.address, context.env), db, report);
+  if (flags.switch === true) {
+    if (from !== undefined)
+      throw usage("--switch takes no source", "Leave it out, and name the import's folder with --state.");
+    const cluster = flags.address === undefined ? [] : [` to ${(await clusterAt(0)).identity}`];
+    return state.requestSwitch(cluster, report);
+  }
   if (from === undefined)
     throw usage("there is no source", "Name a file, - for standard input, or redis://host:port.");
   if (flags.live === true && !isAddress(from))
     throw usage("--live follows a Redis, not a file", "Name it as redis://host:port.");
   if (flags.live !== true && flags.state !== undefined)
     throw usage("only a live import has a state", "Add --live, or leave out --state.");
-  const clusterAt = (db: number): Promise<Server> =>
-    openCluster(respAddresses(flags.address, context.env), db, report);
+  if (flags.kvorumDb === undefined) refuseLoneDatabase(flags.db, "--kvorum-db");
   const cluster = await clusterAt(flags.kvorumDb ?? 0);
-  if ((flags.db ?? 0) !== 0 && flags.kvorumDb === undefined)
-    report.say(`note: the keys go to database 0; to keep their number, add --kvorum-db ${flags.db}`);
   if (isAddress(from)) {
     const redisAt = (db: number): Promise<Server> =>
       openRedis(from, "source", { ...flags, db }, context.env, report);
@@ -289,7 +294,7 @@ export async function runExport(
   if (isDatabase(flags.keyspace ?? ""))
     throw usage(
       `${flags.keyspace} is a database`,
-      `Export it with --kvorum-db ${databaseOfKeyspace(flags.keyspace!)}.`,
+      `Export it with ${bothFlags(databaseOfKeyspace(flags.keyspace!))}.`,
     );
   if (flags.keyspace !== undefined && (flags.kvorumDb ?? 0) !== 0)
     throw usage("only database 0 consists of keyspaces", "Leave out --keyspace or --kvorum-db.");
@@ -300,30 +305,38 @@ export async function runExport(
     );
   if (flags.stripKeyspace === true && (flags.keyspace ?? "default") === "default")
     throw usage("--strip-keyspace has no name to take off", "Add --keyspace, with one other than default.");
+  const isWhole = (flags.keyspace ?? flags.kvorumDb) === undefined;
+  if (isWhole) refuseLoneDatabase(flags.db, "--kvorum-db");
+  if (flags.db === undefined) refuseLoneDatabase(flags.kvorumDb, "--db");
   const clusterAt = (db: number): Promise<Server> =>
     openCluster(respAddresses(flags.address, context.env), db, report, flags.keyspace);
   const cluster = await clusterAt(flags.kvorumDb ?? 0);
   if (flags.keyspace !== undefined && !cluster.keyspaces.has(flags.keyspace))
     throw usage(`there is no keyspace ${flags.keyspace}`, "See them with: kvorum keyspace list");
-  for (const name of cluster.restoring ?? [])
-    if ((flags.keyspace ?? name) === name)
-      report.say(`note: ${name} is being restored, so its keys may be left out`);
+  const restoring = cluster.restoring?.find((name) =>
+    flags.keyspace === undefined
+      ? isWhole || databaseOfKeyspace(name) === cluster.db
+      : name === flags.keyspace,
+  );
+  if (restoring !== undefined)
+    throw new CliError(
+      `${restoring} is being restored, so the export could lack keys`,
+      "Finish the restore first, or name another keyspace with --keyspace.",
+    );
   const hidden = cluster.db === 0 ? await hiddenKeys(cluster, flags) : new Map<string, number>();
-  const isWhole = (flags.keyspace ?? flags.kvorumDb) === undefined;
+  const counts = [...hidden].map(([name, keys]) => `${plural(keys, "key")} of default that ${name} hides`);
+  if (hidden.size > 0 && flags.skipUnsupported !== true)
+    throw new CliError(
+      `cannot copy ${counts.join(", ")}`,
+      `Nothing was written. Run \`kvorum keyspace take-over ${[...hidden.keys()][0]}\` and export again, ` +
+        "or leave them out with --skip-unsupported.",
+    );
   const others = await withKeys(isWhole ? cluster.databases.filter((db) => db !== 0) : [], clusterAt);
   if (flags.db !== undefined)
     for (const { db } of others.splice(0))
-      report.say(`note: database ${db} is left out; export it with --kvorum-db ${db}`);
+      report.say(`note: database ${db} is left out; export it with ${bothFlags(db)}`);
   const summary = await exportVisible(cluster, others, to, flags, context, report);
-  if (hidden.size === 0) return summary;
-  const counts = [...hidden].map(([name, keys]) => `${plural(keys, "key")} of default that ${name} hides`);
-  const incomplete = `${summary}; left out: ${counts.join(", ")}`;
-  if (flags.skipUnsupported === true) return incomplete;
-  throw new CliError(
-    incomplete,
-    `Run \`kvorum keyspace take-over ${[...hidden.keys()][0]}\` and export again, ` +
-      "or accept that with --skip-unsupported.",
-  );
+  return hidden.size === 0 ? summary : `${summary}; left out: ${counts.join(", ")}`;
 }
 
 async function withKeys(
@@ -373,6 +386,7 @@ async function exportVisible(
   const objects = new ObjectExport(cluster, renamed, report);
   let written = 0;
   async function* text(): AsyncGenerator<string> {
+    yield markLine("first");
     if (functions) yield* (await source.libraries()).map(libraryLine);
     for (const server of [cluster, ...others]) {
       const [all, db] = [serverSource(server, flags), server === cluster ? first.db : server.db];
@@ -384,6 +398,12 @@ async function exportVisible(
       if (hasObjects) yield* linesOf(server, await objects.rest(), db, count);
       if (lastLines) yield* await lastLines();
     }
+    if (unfit.keys.size > 0 && !skipUnsupported)
+      throw new CliError(
+        `cannot copy ${unfit.summary}`,
+        "Leave them out with --skip-unsupported, or use kvorum backup.",
+      );
+    yield markLine("last");
   }
   async function* linesOf(
     server: Server,
@@ -403,10 +423,7 @@ async function exportVisible(
   await saveText(to, text(), context.stdout, flags.existing === "replace");
   if (flags.match !== undefined && objects.objects + written === 0) report.say(`note: ${NO_MATCH}`);
   const ofObjects = objects.objects > 0 ? `${objectsText(objects.objects, objects.rows)} and ` : "";
-  const summary = `${ofObjects}${plural(written, "key")} written${unfit.keys.size > 0 ? `, ${unfit.summary} left out` : ""}`;
-  if (unfit.keys.size > 0 && !skipUnsupported)
-    throw new CliError(summary, "Accept that with --skip-unsupported, or use kvorum backup.");
-  return summary;
+  return `${ofObjects}${plural(written, "key")} written${unfit.keys.size > 0 ? `, ${unfit.summary} left out` : ""}`;
 }
 
 // Which databases a transfer copies, and where to.
@@ -427,6 +444,20 @@ interface Route {
 const named = (databases: readonly number[]): string =>
   `database${databases.length > 1 ? "s" : ""} ${databases.join(", ")}`;
 
+const bothFlags = (db: number): string => `--db ${db} --kvorum-db ${db}`;
+
+/** With a database on one side only, the other side may be meant to have the same number, or 0. */
+function refuseLoneDatabase(db: number | undefined, missing: "--db" | "--kvorum-db"): void {
+  if (db === undefined || db === 0) return;
+  const side = missing === "--db" ? "the target" : "Kvorum";
+  throw usage(
+    `database ${db} is named, but not the database of ${side} that goes with it`,
+    db < DATABASES
+      ? `Add ${missing} ${db} to keep the number, or ${missing} 0 for database 0.`
+      : `Add ${missing} with a number from 0 to ${DATABASES - 1}.`,
+  );
+}
+
 /** The databases that an import copies after the first one. Refuses to leave any behind, unless asked to. */
 function furtherDatabases(found: Iterable<number>, flags: DatabaseFlags & { live?: true }): number[] {
   const others = [...found].filter((db) => db !== 0).sort((a, b) => a - b);
@@ -440,7 +471,7 @@ function furtherDatabases(found: Iterable<number>, flags: DatabaseFlags & { live
   if (flags.live === true)
     throw usage(
       `the source has keys in ${named(others)}, and a live import follows one database`,
-      `Run one with --db 0, and one for each other: --db ${others[0]} --kvorum-db ${others[0]} --state FOLDER`,
+      `Run one with --db 0, and one for each other: ${bothFlags(others[0]!)} --state FOLDER`,
     );
   if (flags.kvorumDb !== undefined)
     throw usage(`the source has keys in ${named(others)}`, "Choose one with --db, or leave out --kvorum-db.");

@@ -149,6 +149,11 @@ export async function openRedis(
     );
   if (infoField(info, "redis_mode") === "sentinel")
     throw new CliError(`${link.name} is a Sentinel`, "Name the master.");
+  if (role === "source" && infoField(info, "master_link_status") === "down")
+    throw new CliError(
+      `${link.name} is a replica that is cut off from its master, so it may have old data or none`,
+      "Name the master. If that is lost, run REPLICAOF NO ONE on the replica first.",
+    );
   const [major = 0, minor = 0] = infoField(info, "redis_version").split(".").map(Number);
   if (major < 6)
     throw new CliError(`${link.name} is older than Redis 6`, "Upgrade it, or import its RDB file.");

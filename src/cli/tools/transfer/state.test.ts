@@ -1,4 +1,4 @@
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -12,11 +12,15 @@ test("an import counts as running while it holds its folder, even if its process
   await first.open("a to b");
   first.record(["key"]);
   await expect(second.open("a to b")).rejects.toThrow(`process ${process.pid} runs the import`);
+  await expect(second.requestSwitch([" to c"], {} as TransferReport)).rejects.toThrow(
+    "another import: a to b",
+  );
+  expect(statSync(join(folder, "keys")).mode & 0o777).toBe(0o600);
   await first.close();
 
   // It was killed, and another process has its id now.
   writeFileSync(join(folder, "pid"), String(process.ppid));
-  await expect(second.requestSwitch({} as TransferReport)).rejects.toThrow("no import is running");
+  await expect(second.requestSwitch([], {} as TransferReport)).rejects.toThrow("no import is running");
   await second.open("a to b");
   await second.close();
 });

@@ -104,7 +104,7 @@ export class State {
   record(keys: readonly string[]): void {
     if (keys.length === 0) return;
     const lines = keys.map((key) => `\n${Buffer.from(key, "latin1").toString("base64")}.`);
-    appendFileSync(this.#path("keys"), lines.join(""), { flush: true });
+    appendFileSync(this.#path("keys"), lines.join(""), { flush: true, mode: 0o600 });
   }
 
   async *keys(): AsyncGenerator<string[]> {
@@ -145,13 +145,19 @@ export class State {
     renameSync(this.#path("switch"), this.#path("outcome"));
   }
 
-  /** Returns the import's summary, or throws its error. */
-  async requestSwitch(report: TransferReport): Promise<string> {
+  /** Returns the import's summary, or throws its error. `named` has what its description must contain. */
+  async requestSwitch(named: readonly string[], report: TransferReport): Promise<string> {
     const gone = new CliError(
       `no import is running with its state in ${this.folder}`,
       "Start it with --live, or name its folder with --state.",
     );
     if (!(await this.#isRunning())) throw gone;
+    const about = this.#read("about") ?? "";
+    if (!named.every((part) => about.includes(part)))
+      throw usage(
+        `${this.folder} belongs to another import: ${about}`,
+        "Name the right folder with --state.",
+      );
     this.#remove("outcome");
     writeFileSync(this.#path("switch"), "");
     for (let poll = 1; this.switchWanted; poll++) {

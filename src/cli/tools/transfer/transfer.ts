@@ -10,6 +10,7 @@ import { compare } from "./comparison.ts";
 import { ahead, inBatches, type Item, type Items, type Piece, quoted, type Source } from "./items.ts";
 import { KeyQueue } from "./key-queue.ts";
 import { lackingLibraries, libraryName, loadLibrary } from "./libraries.ts";
+import { Losses } from "./losses.ts";
 import { NameSet } from "./name-set.ts";
 import { type Counter, Findings, type TransferReport } from "./report.ts";
 import { awaitRoom } from "./room.ts";
@@ -27,8 +28,6 @@ export interface Choices {
   readonly functions: boolean;
   /** Objects are not held against the fields of their class. */
   readonly asWritten: boolean;
-  /** What a class may or may not handle is converted or refused, instead of stored with a warning. */
-  readonly strict: boolean;
 }
 
 export const EXISTING_ADVICE = "Choose --existing keep or --existing replace";
@@ -66,13 +65,14 @@ export class Transfer {
     this.state = state;
     this.report = report;
     this.#unfit = new Findings(report, "cannot copy");
-    this.#partial = new Findings(report, "copying");
+    this.#partial = new Findings(report, choices.skipUnsupported ? "copying" : "can only copy");
     this.#existing = new Findings(report, choices.existing === "keep" ? "keeping" : "in the way:");
   }
 
   /** The source's items as the target should have them. */
   async *adapted(items: Items): AsyncGenerator<Item> {
     const { prefix, selects } = this.choices;
+    const losses = new Losses(this.target);
     let dropped: string | null = null;
     for await (const given of items) {
       if (given.kind === "piece" && given.offset === 0) dropped = null;
@@ -81,7 +81,8 @@ export class Transfer {
       // Perhaps only a later piece was unfit: the first must not replace what the target has.
       if (this.#unfit.keys.has(item.key) && !this.owned.has(item.key)) continue;
       const why = item.kind === "unfit" ? item.why : whyUnfit(this.target, item);
-      if (why === null && item.kind === "piece") this.#noteLoss(item);
+      const loss = why === null && item.kind === "piece" ? losses.of(item) : null;
+      if (loss !== null) this.#partial.add(item.key, `without ${loss}`);
       const isHeld = item.kind === "piece" && this.#holdsExpiryOf(item);
       const isStream = item.kind === "piece" && item.value.type === "stream";
       if (isHeld || (isStream && this.holdsExpiryMs !== null)) this.deferred.add(given.key);
@@ -108,15 +109,9 @@ export class Transfer {
     return this.#existing.keys.has(key) && !this.owned.has(key);
   }
 
-  #noteLoss({ key, value, without }: Piece): void {
-    if (without !== undefined) this.#partial.add(key, `without ${without}`);
-    if (value.type === "stream" && value.hasProducers === true)
-      this.#partial.add(key, "without the ids that XADD IDMP remembers");
-  }
-
   /** For each key of `items`, how the target differs; null if it does not. */
   compare(items: Items): ReturnType<typeof compare> {
-    return compare(this.adapted(items), this.target, this.#partial);
+    return compare(this.adapted(items), this.target, this.#partial.keys);
   }
 
   /** Reads the whole source, and throws if anything would be lost or overwritten unasked. Writes nothing. */
@@ -239,6 +234,11 @@ export class Transfer {
       throw new CliError(
         `cannot copy ${this.#unfit.summary}`,
         `${untouched}Leave them out with --skip-unsupported.`,
+      );
+    if (this.#partial.keys.size > 0 && !this.choices.skipUnsupported)
+      throw new CliError(
+        `cannot copy all of ${this.#partial.summary}`,
+        `${untouched}Accept that loss with --skip-unsupported.`,
       );
     if (this.#existing.keys.size > 0 && this.choices.existing === "refuse")
       throw new CliError(

@@ -1,7 +1,7 @@
 /**
- * Fits a value of a file to the place that it goes to. JSON has no dates, sets and the like, so plain JSON in such a
- * place is converted if it has one reading, and refused if not. Any other difference may be meant, since a value shows
- * only one kind of a union type. It is a *doubt*: the value stays, with a warning, unless the import is strict.
+ * Fits a value of a file to the place that it goes to. A value of another kind than the place has is converted if it has
+ * one reading, and refused if not. What stored objects have is only a sample, so it converts only into the kinds that
+ * JSON lacks, such as dates and sets.
  */
 import {
   addToShape,
@@ -18,10 +18,7 @@ import { editDistance } from "../../../../core/text/edit-distance.ts";
 import { isObject } from "../json-values.ts";
 import { isExactDate } from "./lines.ts";
 
-export interface Remarks {
-  readonly isStrict: boolean;
-  readonly say: (level: "note" | "warning", text: string) => void;
-}
+export type Note = (text: string) => void;
 
 export interface Place {
   /** For messages, such as `fields.address.city`. */
@@ -30,17 +27,11 @@ export interface Place {
   readonly declared: Shape | undefined;
   /** What some stored objects have there. Others may have further kinds. */
   readonly stored: Shape | undefined;
-  readonly remarks: Remarks;
+  readonly note: Note;
 }
 
 /** A well-formed line that its class would misread. */
 export class MisfitError extends CodecError {}
-
-/** For what is wrong in most classes, and right in some. */
-export function doubt({ isStrict, say }: Remarks, problem: string): void {
-  if (isStrict) throw new MisfitError(problem);
-  say("warning", problem);
-}
 
 /** These say nothing about what else a place may hold. */
 const UNTELLING: ReadonlySet<string> = new Set(["null", "undefined", "reference", "tagged null"]);
@@ -67,11 +58,11 @@ const kindsIn = (shape: Shape | undefined): string[] =>
 export const namesIn = (shape: Shape | undefined): string[] =>
   Object.keys(shape?.inner ?? {}).flatMap((step) => (step.startsWith(".") ? step.slice(1) : []));
 
-const within = ({ path, declared, stored, remarks }: Place, step: string): Place => ({
+const within = ({ path, declared, stored, note }: Place, step: string): Place => ({
   path: path + (step.startsWith(".") ? step : "[]"),
   declared: declared?.inner?.[step],
   stored: stored?.inner?.[step],
-  remarks,
+  note,
 });
 
 /** Undefined unless the plain JSON has exactly one reading as that kind. */
@@ -115,8 +106,7 @@ const isPair = (json: unknown): json is [unknown, unknown] => Array.isArray(json
 
 /** One level of `fitted`. */
 function withKind(json: unknown, place: Place): unknown {
-  const { path, declared, stored, remarks } = place;
-  const note = (text: string): void => remarks.say("note", text);
+  const { path, declared, stored, note } = place;
   const [kind] = kindOfJson(json);
   if (kind === "tagged null") {
     note(`${path}: ${JSON.stringify(json)} is read as null`);
@@ -128,14 +118,13 @@ function withKind(json: unknown, place: Place): unknown {
   if (!isDeclared && (expected.length === 0 || expected.includes(kind))) {
     const other = expected.find((each) => !PLAIN.has(each));
     if (other !== undefined && PLAIN.has(kind))
-      doubt(
-        remarks,
+      throw new MisfitError(
         `${path} is ${an(kind)}, but some stored objects have ${an(other)} there; write its exact form`,
       );
     if (typeof json === "string" && LIKE_TIME.test(json)) {
       const problem = `${path} is text; if the class expects a Date, write {"$date":"…"}`;
-      if (expected.length === 0) doubt(remarks, problem);
-      else note(problem);
+      if (expected.length === 0) throw new MisfitError(problem);
+      note(problem);
     }
   }
   if (expected.length === 0 || expected.includes(kind) || declared?.kinds.includes(kind)) return json;
@@ -146,10 +135,7 @@ function withKind(json: unknown, place: Place): unknown {
   const result = expected.length === 1 && PLAIN.has(kind) ? converted(json, wanted, place) : undefined;
   const isBeyondJson = !expected.some((each) => PLAIN.has(each));
   const isMisread = isBeyondJson && (PLAIN.has(kind) || (isDeclared && kind === "null" && wanted === "Date"));
-  if (
-    result !== undefined &&
-    (isMisread || (remarks.isStrict && isDeclared && !stored?.kinds.includes(kind)))
-  ) {
+  if (result !== undefined && (isMisread || (isDeclared && !stored?.kinds.includes(kind)))) {
     note(`${path}: ${an(kind)} is read as ${an(wanted)}`);
     return result;
   }
@@ -162,9 +148,7 @@ function withKind(json: unknown, place: Place): unknown {
   const otherwise =
     kind === "null" && /^fields\.[^.[]+$/.test(path) ? ", or leave it out for its initial value" : "";
   const problem = `but ${has} there; write ${EXAMPLES[wanted] ?? "it as {…}"}${otherwise}`;
-  if (isMisread) throw new MisfitError(`${path} is ${JSON.stringify(json).slice(0, 60)}, ${problem}`);
-  doubt(remarks, `${path} is ${given}, ${problem}`);
-  return json;
+  throw new MisfitError(`${path} is ${isMisread ? JSON.stringify(json).slice(0, 60) : given}, ${problem}`);
 }
 
 /** Takes and returns JSON with tags. Throws `MisfitError`. */
@@ -174,8 +158,7 @@ export function fitted(given: unknown, place: Place): unknown {
   if (hasMembers(kind) && isObject(contents)) {
     const fields = fittedMembers(contents, place);
     for (const name of namesIn(place.declared))
-      if (!Object.hasOwn(fields, name))
-        place.remarks.say("note", `${place.path} lacks ${name}, which will be undefined`);
+      if (!Object.hasOwn(fields, name)) place.note(`${place.path} lacks ${name}, which will be undefined`);
     if (contents === json) return fields;
     return { $map: { class: kind === "object" ? null : kind.slice(INSTANCE.length), fields } };
   }
@@ -192,13 +175,14 @@ export function fitted(given: unknown, place: Place): unknown {
  * john_doe is not johnDoe, so only the class can show that a name in it is misspelled.
  */
 function fittedName(given: string, place: Place): string {
-  const { path, declared, remarks } = place;
+  const { path, declared, note } = place;
   const name = knownName(given, place) ?? given;
   if (name === given || path === "fields" || namesIn(declared).includes(name)) return name;
-  if (declared?.kinds.includes("object"))
-    remarks.say("note", `${path}.${given} keeps its name, although stored objects have ${name} there`);
-  else
-    doubt(remarks, `${path} has ${given}, but stored objects have ${name} there; rename it if that is meant`);
+  if (!declared?.kinds.includes("object"))
+    throw new MisfitError(
+      `${path} has ${given}, but stored objects have ${name} there; rename it if that is meant`,
+    );
+  note(`${path}.${given} keeps its name, although stored objects have ${name} there`);
   return given;
 }
 
@@ -213,12 +197,9 @@ export function fittedMembers(
     if (asWritten?.(given, json)) return [given, json];
     const name = fittedName(given, place);
     if (name !== given) {
-      if (names.has(name)) {
-        doubt(place.remarks, `${place.path} has both ${given} and ${name}; remove one`);
-        return [given, json];
-      }
+      if (names.has(name)) throw new MisfitError(`${place.path} has both ${given} and ${name}; remove one`);
       names.add(name);
-      place.remarks.say("note", `${place.path}.${given} is read as ${name}`);
+      place.note(`${place.path}.${given} is read as ${name}`);
     }
     return [name, fitted(json, within(place, `.${name}`))];
   });
@@ -245,18 +226,6 @@ export function knownName(name: string, { declared, stored }: Place): string | u
   // Stored names may be the keys of a dictionary, in which "ada" is not "Ada".
   const ofStored = () => only(namesIn(stored).filter((each) => /^[a-z]+[A-Z]/.test(each)));
   return only(namesIn(declared)) ?? (stored?.inner?.[`.${name}`] ? name : ofStored());
-}
-
-/** Whether the members include all that the place has, with their names and kinds. */
-export function looksCurrent(members: object, place: Place): boolean {
-  const shape = place.declared ?? place.stored;
-  const required = namesIn(shape).filter((name) => !shape!.inner![`.${name}`]!.kinds.includes("undefined"));
-  const fits = (name: string): boolean => {
-    const [kind] = kindOfJson(Reflect.get(members, name));
-    const plain = kindsIn(shape!.inner![`.${name}`]).filter((each) => PLAIN.has(each));
-    return Object.hasOwn(members, name) && (kind === "null" || plain.length === 0 || plain.includes(kind));
-  };
-  return required.length > 0 && required.every(fits);
 }
 
 /** Whether one name looks like a typing error for the other, or like a part of it. */

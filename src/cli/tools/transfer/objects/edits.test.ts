@@ -126,6 +126,56 @@ test("a receiver that is replaced does not run a message again whose receipt its
     expect(await db.audits.get("all").call.read()).toEqual(["1: nothing to 10", "2: none to 20"]);
   }));
 
+test("messages behind a refused one are imported with their hold, and never dropped unasked", async () => {
+  let refuses = true;
+  class Mailer extends Audit {
+    mail(text: string): void {
+      const { db, send } = servedContext<Database<typeof own>>();
+      super.record(text);
+      send(db.mailers, "receiver").record(text);
+    }
+    override record(text: string): void {
+      if (refuses && text === "first") throw new Error("not now");
+      super.record(text);
+    }
+  }
+  const own = { mailers: served(Mailer, { shards: 1 }) };
+  const options = { ...calm, keyspaces: own };
+  let text = "";
+  await simulateTransfers(options, async ({ db, sleep, exported, imported }) => {
+    await db.mailers.serve(quietly);
+    for (const each of ["first", "second"]) await db.mailers.get("sender").call.mail(each);
+    await sleep(10_000);
+    text = await exported("*:sender");
+    expect(await imported(text)).toMatch(/^ok/);
+    expect(await exported("*:sender")).toContain('"hold":');
+  });
+  // With the same seed, it passes for the same cluster after the restore of an earlier backup.
+  await simulateTransfers(options, async ({ db, sleep, exported, imported }) => {
+    await db.mailers.serve(quietly);
+    expect(await imported(text)).toMatch(/^refused.*behind a refused one.*remove "source"/s);
+    expect(await imported(text.replace(/,"source":"[^"]*"/, ""))).toMatch(/^ok/);
+    expect(await exported("*:sender")).toContain('"hold":');
+    refuses = false;
+    await sleep(40_000);
+    expect(await db.mailers.get("receiver").call.read()).toEqual(["first", "second"]);
+  });
+});
+
+test("edited rows that no trigger would get are refused", async () => {
+  let text = "";
+  await simulateTransfers(calm, async ({ db, sleep, exported }) => {
+    await Promise.all([db.accounts.serve(), db.audits.serve()]);
+    await db.accounts.get("a").call.order(10);
+    await sleep(5_000);
+    text = (await exported("accounts:a")).replace('"cents":10', '"cents":11');
+  });
+  await simulateTransfers(calm, async ({ imported }) => {
+    expect(await imported(text)).toMatch(/^refused .*would not get the edits of orders/);
+    expect(await imported(text, { asWritten: true })).toMatch(/^ok/);
+  });
+});
+
 test("imported background work has its ending once", () => {
   class Job extends Audit {
     begin(): void {

@@ -7,6 +7,7 @@ import { WAIT_LIMIT_MS } from "../../../../../test/timeout.ts";
 import { createNode, type EmbeddedNode } from "../../../../entries/index.ts";
 import { fakeProcess } from "../../../shared/context.testkit.ts";
 import { PipelineSender } from "../link.ts";
+import { withoutMarks } from "../marks.testkit.ts";
 
 const PASSWORD = "the password of all users";
 const folder = mkdtempSync(join(tmpdir(), "kvorum-objects-"));
@@ -28,7 +29,7 @@ async function run(user: string, line: string, input = "", code = 0): Promise<st
   const env = { KVORUM_ADDRESS: node.addresses.resp!, KVORUM_USER: user, KVORUM_PASSWORD: PASSWORD };
   const cli = fakeProcess({ env, input });
   expect({ code: await cli.run(...line.split(" ")), err: cli.err() }).toEqual({ code, err: cli.err() });
-  return code === 0 ? cli.out().replaceAll(/,"digest":"[^"]*"/g, "") : cli.err();
+  return code === 0 ? withoutMarks(cli.out()).replaceAll(/,"digest":"[^"]*"/g, "") : cli.err();
 }
 
 function linesOf(object: string): string {

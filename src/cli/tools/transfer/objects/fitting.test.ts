@@ -50,7 +50,6 @@ const play =
       },
     );
 
-const STRICT = { strict: true };
 const TIME = "2031-01-31T12:00:00.000Z";
 const at = new Date(TIME);
 const line = (members: object): string =>
@@ -71,7 +70,7 @@ test(
       [{ limit: { cents: 7 } }, "limit", Object.assign(new Money(), { cents: 7n })],
       [{ nickname: "a" }, "nickname", "a"],
     ] as const) {
-      expect(await imported(line({ fields }), STRICT)).toMatch(/^ok.*note: line 1: fields/s);
+      expect(await imported(line({ fields }))).toMatch(/^ok.*note: line 1: fields/s);
       expect(await customers.get("c").call.read(field)).toStrictEqual(expected);
     }
   }),
@@ -93,7 +92,7 @@ test(
       [{ read: true }, /fields.read would hide .* remove/],
       [{ credit: 1 }, /no field credit; rename it to creditCents/],
     ] as const)
-      expect(await imported(line({ object: "good" }) + line({ fields }), STRICT)).toMatch(
+      expect(await imported(line({ object: "good" }) + line({ fields }))).toMatch(
         new RegExp(`^refused line 2: .*${why.source}`),
       );
     expect(await exported("*")).toBe("");
@@ -103,37 +102,20 @@ test(
 );
 
 test(
-  "without --strict, what may be a union type or a further field is stored as 0.6.0 did, with a warning",
+  "what may be a union type or a further field is stored only with --as-written",
   play(async (customers, { imported }) => {
     for (const fields of [
       { creditCents: null },
       { creditCents: "unlimited" },
-      { creditCents: "7" },
-      { isActive: 1 },
       { limit: null },
-      { address: { zipCode: 10115 } },
-      { creditCents: 1, credit_cents: 2 },
+      { creditCent: 1 },
     ]) {
       await customers.delete("c");
-      expect(await imported(line({ fields }))).toMatch(/^ok.*warning: line 1: /s);
+      expect(await imported(line({ fields }))).toMatch(/^refused line 1: .*--as-written/s);
+      await imported(line({ fields }), { asWritten: true });
       for (const [name, value] of Object.entries(fields))
         expect(await customers.get("c").call.read(name)).toEqual(value);
     }
-    for (const choices of [{}, STRICT]) await imported(line({ fields: { creditCents: "7" } }), choices);
-    expect(await customers.get("c").call.read("creditCents")).toBe(7);
-  }),
-);
-
-test(
-  "kinds that JSON lacks and other spellings of a field need no --strict",
-  play(async (customers, { imported }) => {
-    for (const fields of [{ since: null }, { since: "today" }, { roles: "{a}" }])
-      expect(await imported(line({ fields }))).toMatch(/^refused line 1/);
-    for (const name of ["credit", "creditCent"])
-      expect(await imported(line({ fields: { [name]: 1 } }))).toMatch(/^ok.*warning: .* no field credit/s);
-    await imported(line({ fields: { since: TIME, roles: ["a"], credit_cents: 5 } }));
-    const read = ["since", "roles", "creditCents"].map((name) => customers.get("c").call.read(name));
-    expect(await Promise.all(read)).toEqual([at, new Set(["a"]), 5]);
   }),
 );
 
@@ -155,18 +137,18 @@ test(
   play(async (customers, { imported, exported }) => {
     const value = { shop_id: 1, placedAt: TIME, paidAt: null, extra: "none" };
     const text = line({ table: "orders", value }) + line({ fields: { leftAt: TIME } });
-    expect(await imported(text, STRICT)).toMatch(/^refused line 1: orders...placedAt is text/);
-    expect(await imported(text)).toMatch(/placedAt is text.*cannot be checked.*leftAt is text/s);
+    expect(await imported(text)).toMatch(/^refused line 1: orders...placedAt is text/);
+    await imported(text, { asWritten: true });
     expect(await exported("customers:c")).toContain('"by":["shopId"]');
     // What the first import has stored must not vouch for the second.
     await customers.get("other").call.put({ leftAt: at }, { placedAt: at, paidAt: at, extra: 1 });
-    expect(await imported(text)).toContain("extra is a string");
+    expect(await imported(text.replace('"none"', "2"))).toMatch(/^ok/);
     const { call } = customers.get("c");
     expect([await call.read("leftAt"), await call.read("orders")]).toEqual([
       at,
-      { shopId: 1, placedAt: at, paidAt: null, extra: "none" },
+      { shopId: 1, placedAt: at, paidAt: null, extra: 2 },
     ]);
-    expect(await imported(text.replace("none", "12.50"), STRICT)).toMatch(
+    expect(await imported(text.replace("none", "12.50"))).toMatch(
       /^refused line 1: orders...extra is a string/,
     );
   }),
@@ -179,29 +161,26 @@ test(
     await imported(line({ fields: { rights: { john_doe: "admin" } } }));
     expect(await customers.get("c").call.read("rights")).toEqual({ john_doe: "admin" });
     expect(await imported(line({}) + line({ table: "orders", value: { likes: { johndoe: 1 } } }))).toMatch(
-      /warning: line 2: orders...likes has johndoe/,
+      /^refused line 2: orders...likes has johndoe/,
     );
   }),
 );
 
 test(
-  "rows and elements keep their spelling, whatever other objects have",
+  "rows and elements are not respelled after other objects",
   play(async (customers, { imported }) => {
     await customers.get("other").call.put({ roles: new Set([{ zipCode: 2 }]) }, { zipCode: 2 });
     const value = { zip_code: 1 };
     const text = line({ fields: { roles: [value] } }) + line({ table: "orders", value });
-    expect(await imported(text, STRICT)).toMatch(/^refused .* has zip_code, but stored objects have zipCode/);
-    expect(await imported(text)).toMatch(/^ok.*warning: line 2: orders.. has zip_code/s);
-    const { call } = customers.get("c");
-    expect([await call.read("roles"), await call.read("orders")]).toEqual([new Set([value]), value]);
+    expect(await imported(text)).toMatch(/^refused .* has zip_code, but stored objects have zipCode/);
   }),
 );
 
 test(
-  "a line without a version reaches the migration that respells its fields",
+  "a line of version 1 reaches the migration that respells its fields",
   play(
     async (customers, { imported }) => {
-      expect(await imported(line({ fields: { credit_cents: 5 } }))).toMatch(/^ok.*version is missing/s);
+      expect(await imported(line({ version: 1, fields: { credit_cents: 5 } }))).toMatch(/^ok/);
       expect(await customers.get("c").call.read("creditCents")).toBe(5);
     },
     { version: 2, migrations: { 2: (old) => ({ creditCents: old.credit_cents }) } },
@@ -240,11 +219,11 @@ test(
   play(async (customers, { imported }) => {
     const file = (object: string, value: object): string =>
       line({ object }) + line({ object, table: "orders", value });
-    await imported(file("first", { due: TIME, tags: [] }));
+    await imported(file("first", { due: TIME, tags: [] }), { asWritten: true });
     expect(await imported(file("second", { due: TIME }))).toContain("due is text");
     await customers.get("other").call.put({}, { due: at, tags: new Set() });
     expect(await imported(file("third", { due: null, tags: [] }))).toMatch(
-      /^ok.*due stays null.*tags is an array, but some stored objects have a Set/s,
+      /^refused .*tags is an array, but some stored objects have a Set/s,
     );
   }),
 );
@@ -253,7 +232,7 @@ test(
   "text stays text in a field in which the class stores both text and numbers",
   play(async (customers, { imported }) => {
     await customers.get("other").call.put({ creditCents: "unlimited" });
-    expect(await imported(line({ fields: { creditCents: "7" } }), STRICT)).toContain("stays a string");
+    expect(await imported(line({ fields: { creditCents: "7" } }))).toContain("stays a string");
     expect(await customers.get("c").call.read("creditCents")).toBe("7");
   }),
 );
@@ -261,8 +240,8 @@ test(
 test(
   "a note names each field that nothing shows the contents of",
   play(async (_, { imported }) => {
-    expect(await imported(line({ fields: { leftAt: "2031-01-31", roles: [1] } }))).toMatch(
-      /leftAt is text.*leftAt cannot be checked.*roles cannot be checked/s,
+    expect(await imported(line({ fields: { leftAt: "soon", roles: [1] } }))).toMatch(
+      /leftAt cannot be checked.*roles cannot be checked/s,
     );
   }),
 );
@@ -299,30 +278,19 @@ test(
 );
 
 test(
-  "a line without a version is migrated only if it is not written for the present class",
+  "a line without a version is refused if its class migrates",
   play(
     async (customers, { imported }) => {
-      const whole = {
-        since: TIME,
-        leftAt: null,
-        roles: [],
-        seen: [],
-        creditCents: 500,
-        isActive: true,
-        address: {},
-        limit: {},
-        rights: {},
-      };
-      for (const fields of [{ isActive: true }, { ...whole, address: "Main Street 1" }]) {
-        expect(await imported(line({ fields }), STRICT)).toMatch(/^refused line 1: version is missing/);
-        expect(await imported(line({ fields }))).toMatch(/^ok.*warning: line 1: version is missing/s);
-        await customers.delete("c");
-      }
-      expect(await imported(line({ fields: whole }))).toMatch(/^refused line 1: .*add "version":2/);
+      expect(await imported(line({ fields: { isActive: true } }))).toMatch(
+        /^refused line 1: version is missing.*add "version":2/,
+      );
       expect(await imported(line({ version: 1, fields: { creditCents: 500 } }))).toContain(
         'write "version":2',
       );
-      for (const members of [{ fields: { credit: 5 } }, { version: 2, fields: { credit_cents: 500 } }]) {
+      for (const members of [
+        { version: 1, fields: { credit: 5 } },
+        { version: 2, fields: { credit_cents: 500 } },
+      ]) {
         expect(await imported(line(members))).toMatch(/^ok/);
         expect(await customers.get("c").call.read("creditCents")).toBe(500);
       }

@@ -4,22 +4,21 @@ import { addToShape, type Shape } from "../../../../api/objects/shape.ts";
 import { getOrInsert } from "../../../../core/algorithms/maps.ts";
 import { CodecError } from "../../../../core/bytes.ts";
 import { isObject } from "../json-values.ts";
+import { NameSet } from "../name-set.ts";
 import { scan } from "../reading.ts";
 import type { TransferReport } from "../report.ts";
 import type { Server } from "../server.ts";
 import { type Address, addressOf } from "./address.ts";
 import {
   areAlike,
-  doubt,
   fitted,
   fittedMembers,
   isUnchecked,
   knownName,
-  looksCurrent,
   MisfitError,
   namesIn,
+  type Note,
   type Place,
-  type Remarks,
 } from "./conversion.ts";
 import { digestOfField, Sum } from "./digests.ts";
 import type { Line, ObjectLine, RowLine } from "./lines.ts";
@@ -51,6 +50,12 @@ interface Survey {
 const isEdited = ({ exported, found }: Survey, table: string): boolean =>
   exported.get(table) !== String(found.get(table) ?? new Sum());
 
+function digestOfRow({ object, table, key, value }: RowLine): string {
+  const sum = new Sum();
+  sum.addRow(JSON.stringify([object, table, key]), value);
+  return String(sum);
+}
+
 const isAsExported = ({ digest }: ObjectLine, name: string, json: unknown): boolean =>
   digest?.includes(digestOfField(name, json)) === true;
 
@@ -61,12 +66,12 @@ export class Fitting {
   readonly #surveys = new Map<string, Survey>();
   /** By version, and for rows also by table. */
   readonly #stored = new Map<string, Shape>();
-  readonly #said = { note: new Set<string>(), warning: new Set<string>() };
-  readonly #isStrict: boolean;
+  /** The rows that were read. The class has stored them, so they fit it. */
+  readonly #storedRows = new NameSet();
+  readonly #said = new Set<string>();
   #outline: ClassOutline | undefined;
 
-  constructor(prefix: string, report: TransferReport, isStrict: boolean) {
-    this.#isStrict = isStrict;
+  constructor(prefix: string, report: TransferReport) {
     this.#prefix = prefix;
     this.#report = report;
   }
@@ -113,26 +118,26 @@ export class Fitting {
     }
     const reader = new ObjectReader(target.link, this.#report);
     for (const address of others.slice(0, SAMPLED_OBJECTS))
-      await this.#addShapes(reader.sample(address, false), this.#stored);
+      await this.#addShapes(reader.sample(address, false));
     // An exported object is read whole, so that its unedited rows are all of known kinds. Any other may hold the
-    // mistakes of an earlier import of this file, and counts only where nothing else is stored. A strict import
-    // is how such mistakes are corrected, so for it they never count.
-    const doubtful = new Map<string, Shape>();
+    // mistakes of an earlier import of this file.
     for (const { address, isExport } of edited)
-      await this.#addShapes(reader.sample(address, isExport), isExport ? this.#stored : doubtful);
-    if (this.#isStrict) return;
-    for (const [key, shape] of doubtful) if (!this.#stored.has(key)) this.#stored.set(key, shape);
+      if (isExport) await this.#addShapes(reader.sample(address, true));
   }
 
-  async #addShapes(lines: AsyncIterable<Line>, shapes: Map<string, Shape>): Promise<void> {
-    const add = (key: string, json: unknown) => shapes.set(key, addToShape(json, shapes.get(key)));
+  async #addShapes(lines: AsyncIterable<Line>): Promise<void> {
+    const add = (key: string, json: unknown) =>
+      this.#stored.set(key, addToShape(json, this.#stored.get(key)));
     let version = 1;
     try {
       for await (const line of lines)
         if ("type" in line) {
           version = line.version!;
           add(this.#keyOf(version), line.fields);
-        } else if ("table" in line) add(this.#keyOf(line.version ?? version, line.table), line.value);
+        } else if ("table" in line) {
+          add(this.#keyOf(line.version ?? version, line.table), line.value);
+          this.#storedRows.add(digestOfRow(line));
+        }
     } catch (error) {
       // Another program's key says nothing about the class.
       if (!(error instanceof CodecError)) throw error;
@@ -143,23 +148,17 @@ export class Fitting {
   fit(id: string, line: Line, number: number): Line {
     const survey = this.#surveys.get(id);
     if (survey === undefined || "backlogged" in line) return line;
-    const say: Remarks["say"] = (level, text) => this.#say(level, number, text);
-    const fit = (tell: Remarks["say"], isStrict: boolean): Line => {
-      const remarks = { say: tell, isStrict };
-      return "table" in line ? this.#fitRow(line, survey, remarks) : this.#fitObject(line, survey, remarks);
-    };
-    if (!survey.isOldExport || this.#isStrict) return fit(say, this.#isStrict);
+    const note: Note = (text) => this.#say(number, text);
+    const fit = (tell: Note): Line =>
+      "table" in line ? this.#fitRow(line, survey, tell) : this.#fitObject(line, survey, tell);
+    if (!survey.isOldExport) return fit(note);
     // Nothing shows whether it was edited, so it is never changed or refused.
     try {
-      const changed = fit((level, text) => level === "warning" && say(level, text), false);
-      if (JSON.stringify(changed) !== JSON.stringify(line))
-        fit(
-          (level, text) => level === "note" && say("warning", `stored as exported; with --strict, ${text}`),
-          false,
-        );
+      if (JSON.stringify(fit(() => undefined)) !== JSON.stringify(line))
+        fit((text) => note(`stored as exported; in another file, ${text}`));
     } catch (error) {
       if (!(error instanceof MisfitError)) throw error;
-      say("warning", `stored as exported, although ${error.message}`);
+      note(`stored as exported, although ${error.message}`);
     }
     return line;
   }
@@ -178,23 +177,21 @@ export class Fitting {
     return `${this.#isCurrent(version, table) ? this.#outline!.version : version} ${table ?? ""}`;
   }
 
-  #fieldsAt(version: number, remarks: Remarks): Place {
+  #fieldsAt(version: number, note: Note): Place {
     const declared = this.#isCurrent(version) ? this.#outline!.members?.fields : undefined;
-    return { path: "fields", declared, stored: this.#stored.get(this.#keyOf(version)), remarks };
+    return { path: "fields", declared, stored: this.#stored.get(this.#keyOf(version)), note };
   }
 
-  #fitObject(line: ObjectLine, survey: Survey, remarks: Remarks): ObjectLine {
+  #fitObject(line: ObjectLine, survey: Survey, note: Note): ObjectLine {
     const { version: present = 1, migrates } = this.#outline ?? {};
-    if (migrates && !survey.hasVersion)
-      this.#checkFirstVersion(line.fields, this.#fieldsAt(present, remarks));
+    if (migrates && !survey.hasVersion) this.#refuseWithoutVersion("fields");
     else if (migrates && !survey.isExport && survey.version < present)
-      remarks.say(
-        "note",
+      note(
         `the fields are migrated from version ${line.version}; ` +
           `if they are written for the present class, write "version":${present}`,
       );
     if (!survey.hasEditedFields) return line;
-    const place = this.#fieldsAt(survey.version, remarks);
+    const place = this.#fieldsAt(survey.version, note);
     const fields = fittedMembers(line.fields, place, (...field) => isAsExported(line, ...field));
     const missing = namesIn(place.declared).filter((name) => !Object.hasOwn(fields, name));
     const edited = Object.entries(fields).flatMap((field) => (isAsExported(line, ...field) ? [] : field[0]));
@@ -205,34 +202,29 @@ export class Fitting {
         throw new MisfitError(`fields.${name} would hide the class's getter or method; remove or rename it`);
     for (const name of unknown)
       for (const meant of missing)
-        // Only a doubt: `address2` is as close to `address1` as a typing error is.
         if (areAlike(name, meant))
-          doubt(remarks, `the class has no field ${name}; rename it to ${meant}, or remove it`);
+          throw new MisfitError(`the class has no field ${name}; rename it to ${meant}, or remove it`);
     // A method may create a field that the constructor does not.
     noteUnknown(unknown, place);
     for (const name of edited)
       if (!unknown.includes(name) && isUnchecked(name, Reflect.get(fields, name), place))
-        remarks.say(
-          "note",
-          `fields.${name} cannot be checked, since it is empty in the class and in stored objects`,
-        );
+        note(`fields.${name} cannot be checked, since it is empty in the class and in stored objects`);
     return { ...line, fields };
   }
 
-  /** A line without a version has version 1. If it was written for the present class, a step would spoil it. */
-  #checkFirstVersion(json: unknown, present: Place): void {
+  /** A line without a version would have version 1. If it was written for the present class, a step would spoil it. */
+  #refuseWithoutVersion(path: string): void {
     const { version } = this.#outline!;
     if (version === 1) return;
-    const problem =
-      `version is missing, so ${present.path} would be migrated from version 1; add "version":${version} if the ` +
-      'object is written for the present class, or "version":1 to have it migrated';
-    if (isObject(json) && looksCurrent(json, present)) throw new MisfitError(problem);
-    doubt(present.remarks, problem);
+    throw new MisfitError(
+      `version is missing, so ${path} would be migrated from version 1; add "version":${version} if the ` +
+        'object is written for the present class, or "version":1 to have it migrated',
+    );
   }
 
-  #fitRow(line: RowLine, survey: Survey, remarks: Remarks): RowLine {
+  #fitRow(line: RowLine, survey: Survey, note: Note): RowLine {
     const { table } = line;
-    if (!isEdited(survey, table)) return line;
+    if (!isEdited(survey, table) || (survey.isExport && this.#storedRows.has(digestOfRow(line)))) return line;
     const version = line.version ?? survey.version;
     const indexed = (this.#isCurrent(version, table) && this.#tableOf(table)?.by) || [];
     const declared = {
@@ -243,12 +235,10 @@ export class Fitting {
       path: `${table}[]`,
       declared,
       stored: this.#stored.get(this.#keyOf(version, table)),
-      remarks,
+      note,
     };
-    if (!survey.hasVersion && !line.version && this.#tableOf(table)?.migrates) {
-      const stored = this.#stored.get(this.#keyOf(this.#outline!.version, table));
-      this.#checkFirstVersion(line.value, { ...place, declared: undefined, stored });
-    }
+    if (!survey.hasVersion && !line.version && this.#tableOf(table)?.migrates)
+      this.#refuseWithoutVersion(place.path);
     const value = fitted(line.value, place);
     const names = isObject(value) ? Object.keys(value).filter((name) => !name.startsWith("$")) : [];
     noteUnknown(
@@ -259,28 +249,23 @@ export class Fitting {
   }
 
   /** Each is said once, with the first line that it is about. */
-  #say(level: "note" | "warning", number: number, text: string): void {
-    const [notes, limit] = [this.#said[level], this.#report.verbose ? MAX_NOTES.verbose : MAX_NOTES.usually];
-    if (notes.size > limit || notes.has(text)) return;
-    const isTooMany = notes.add(text).size > limit;
+  #say(number: number, text: string): void {
+    const limit = this.#report.verbose ? MAX_NOTES.verbose : MAX_NOTES.usually;
+    if (this.#said.size > limit || this.#said.has(text)) return;
+    const isTooMany = this.#said.add(text).size > limit;
     this.#report.say(
-      isTooMany
-        ? `${level}: more than ${limit} ${level}s (--verbose shows more)`
-        : `${level}: line ${number}: ${text}`,
+      isTooMany ? `note: more than ${limit} notes (--verbose shows more)` : `note: line ${number}: ${text}`,
     );
-    if (level === "warning" && notes.size === 1)
-      this.#report.say("note: what has a warning is imported as written; --strict converts or refuses it");
   }
 }
 
-function noteUnknown(names: readonly string[], { path, declared, stored, remarks }: Place): void {
+function noteUnknown(names: readonly string[], { path, declared, stored, note }: Place): void {
   if (names.length === 0) return;
   const known = namesIn(declared ?? stored)
     .slice(0, 20)
     .join(", ");
   const why = known && `${declared ? "the class has" : "stored objects have"} ${known}`;
-  remarks.say(
-    "note",
+  note(
     `${path}: ${names.slice(0, 20).join(", ")} cannot be checked, since ${why || "nothing of the kind is stored yet"}`,
   );
 }

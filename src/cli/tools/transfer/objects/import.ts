@@ -57,6 +57,10 @@ const OBSTACLES: Record<Obstacle, readonly [why: string, advice: string]> = {
     "it may have sent the messages of its line already",
     'Remove "messages" from the line, or import into a new keyspace',
   ],
+  held: [
+    "its line has messages behind a refused one, and nothing here shows whether they have run since",
+    'If they have, remove "messages" and "channels" from the line. To have them sent, remove "source"',
+  ],
 };
 
 interface Batch {
@@ -141,7 +145,7 @@ export class ObjectImport {
     this.#stopIfInTheWay("Nothing was written. ");
     // Again, without the objects that are kept.
     this.#chooseChannels();
-    this.#noteEditedRows();
+    this.#checkEditedRows();
     // An object that is replaced stays until its successor is complete.
     for (const note of await this.#limits.check(this.#kept.size === 0)) this.#report.say(note);
   }
@@ -165,7 +169,7 @@ export class ObjectImport {
     }
   }
 
-  #noteEditedRows(): void {
+  #checkEditedRows(): void {
     const notes = new Findings(this.#report, "note:");
     for (const [id, object] of this.#objects)
       for (const { name, onChange, digest } of this.#kept.has(object) ? [] : object.head!.tables)
@@ -178,12 +182,14 @@ export class ObjectImport {
           onChange &&
           digest &&
           !object.edit &&
+          !this.#choices.asWritten &&
           this.#fittings.get(object.prefix)!.hasEditedRows(id, name)
         )
-          notes.add(
-            nameOf(object),
-            `${onChange}() will not get the edits of ${name}, since the old rows are not here; ` +
-              `if it must, import the lines ${AS_NEW_ROWS}`,
+          throw this.#file.refusal(
+            object.line,
+            `${onChange}() would not get the edits of ${name}, since the old rows are not here`,
+            `Nothing was written. Import the lines ${AS_NEW_ROWS}. ` +
+              "Add --as-written if you have corrected by hand what it derives.",
           );
   }
 
@@ -248,11 +254,7 @@ export class ObjectImport {
       for (const { id, prefix, line, number, text } of lines)
         this.#atLine(number, () => {
           getOrInsert(this.#objects, id, () => this.#begin(prefix, line.object, number, isCompared));
-          getOrInsert(
-            this.#fittings,
-            prefix,
-            () => new Fitting(prefix, this.#report, this.#choices.strict),
-          ).survey(id, line, text);
+          getOrInsert(this.#fittings, prefix, () => new Fitting(prefix, this.#report)).survey(id, line, text);
         });
     if (this.#objects.size === 0) this.#report.say(`note: ${NO_MATCH}`);
     for (const [prefix, fitting] of this.#fittings) {

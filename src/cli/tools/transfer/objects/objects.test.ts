@@ -8,6 +8,7 @@ import { WAKE_OFFSET } from "../../../../api/objects/served.ts";
 import { fakeProcess } from "../../../shared/context.testkit.ts";
 import type { Words } from "../../../shared/remote/resp-connection.ts";
 import { PipelineSender } from "../link.ts";
+import { withoutMarks } from "../marks.testkit.ts";
 import { connect, context, replicated, served, servedContext, table } from "../../../../entries/client.ts";
 import { createNode, type EmbeddedNode } from "../../../../entries/index.ts";
 import { ACCESS, type Accessible } from "../../../../objects/classes/access.ts";
@@ -130,7 +131,7 @@ afterAll(async () => {
 async function run(line: string, input = "", code = 0, node = nodes[0]!): Promise<string> {
   const cli = fakeProcess({ env: { KVORUM_ADDRESS: node.addresses.resp! }, input });
   expect({ code: await cli.run(...line.split(" ")), err: cli.err() }).toEqual({ code, err: cli.err() });
-  return code === 0 ? cli.out() : cli.err();
+  return code === 0 ? withoutMarks(cli.out()) : cli.err();
 }
 
 const exported = (name: string, keyspace = "channels", node = nodes[0]) =>
@@ -395,7 +396,9 @@ describe("a served object", () => {
 
   test("is imported from its hash, as earlier releases exported it", async () => {
     await db.channels.get("old").call.post("ada", "kept");
-    const { value: hash } = parsed(await run("export - --db 1 --match channels:served/{old}"))[0]!;
+    const { value: hash } = parsed(
+      await run("export - --db 1 --kvorum-db 0 --match channels:served/{old}"),
+    )[0]!;
     await run("import -", linesOf({ key: "copies:served/{old}", type: "hash", value: hash }));
     expect(await db.copies.get("old").call.read()).toMatchObject({ texts: ["kept"] });
   });
@@ -472,7 +475,7 @@ describe("lines of another program", () => {
   test("are compared without regard to the order of members", async () => {
     const lines = (fields: object, value: object) =>
       linesOf({ object: "o", fields }, { object: "o", table: "messages", value });
-    const command = INTO_COPIES;
+    const command = `${INTO_COPIES} --as-written`;
     await run(command, lines({ topic: { a: 1, b: 2 }, total: { $ref: "/topic" } }, { a: [1, 2], b: 2 }));
     const fields = { total: { b: 2, a: 1 }, topic: { $ref: "/total" } };
     await run(`${command} --compare-only`, lines(fields, { b: 2, a: [1, 2] }));
@@ -484,7 +487,7 @@ describe("lines of another program", () => {
   const row = '{"object":"d","table":"messages",';
   test.each([
     [`${row}"value":{"text":"cut`, "JSON"],
-    [`${row}"key":"a","value":2}`, "occurs twice"],
+    [`${row}"key":"a","value":{}}`, "occurs twice"],
     [`${row}"key":7,"value":2}`, "key: "],
     [`${row}"Key":"b","value":2}`, '"Key"'],
     [`${row}"key":"b"}`, "value: "],
@@ -497,13 +500,13 @@ describe("lines of another program", () => {
     ['{"object":"e","fields":{"messages":[]}}', "is a table of the class"],
     ['{"object":"e","tables":[{"name":"mesages"}]}', "no table mesages"],
     ['{"object":"d"}', "occurs twice"],
-    ['{"object":"e","table":"messages","value":1}', "no line of its own"],
+    ['{"object":"e","table":"messages","value":{}}', "no line of its own"],
     ['{"object":"e","tables":[{"name":"messages","rows":2}]}', "the file has 0 rows"],
     ['{"object":"e","fields":{"a":[{"$ref":"/a"}]}}', "contains it"],
     ['{"object":"e","fields":{"a":{"$ref":"/__proto__"}}}', "leads to no object"],
     ['{"object":"e","timers":[{"name":"t","method":"t","at":"2031-01-31"}]}', "a time with its zone"],
   ])("are refused with the number of a damaged one, and nothing is written: %s", async (line, why) => {
-    const good = ['{"key":"{d}","value":1}', '{"object":"d"}', "", `${row}"key":"a","value":1}`];
+    const good = ['{"key":"{d}","value":1}', '{"object":"d"}', "", `${row}"key":"a","value":{}}`];
     const error = await run(INTO_COPIES, [...good, line].join("\n"), 1);
     expect([error, error]).toEqual([expect.stringContaining("line 5: "), expect.stringContaining(why)]);
     expect(await redis.keys("copies:*{d}*")).toEqual([]);

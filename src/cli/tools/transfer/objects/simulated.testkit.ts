@@ -137,7 +137,6 @@ function commandsOn(cluster: SimulatedCluster, loss: number): Commands {
         skipUnsupported: false,
         functions: false,
         asWritten: false,
-        strict: false,
       };
       const objects = new ObjectImport(
         fileOf(text),

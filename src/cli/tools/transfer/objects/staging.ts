@@ -49,7 +49,7 @@ const hasTrigger = ({ tables }: IncomingObject): boolean =>
   tables !== undefined && (tables.backlog !== undefined || tables.tables.some(({ trigger }) => trigger));
 
 /** Why an object is not written. */
-export type Obstacle = "exists" | "sending" | "triggered" | "changed" | "backlog" | "told" | "sent";
+export type Obstacle = "exists" | "sending" | "triggered" | "changed" | "backlog" | "told" | "sent" | "held";
 export type Blocked = readonly [IncomingObject, Obstacle];
 
 /**
@@ -59,6 +59,10 @@ export type Blocked = readonly [IncomingObject, Obstacle];
 const keepsMessaging = ({ type, isAlone, isAtSource, origins, head }: IncomingObject): boolean =>
   type === "served" && isAlone && (isAtSource ? !origins?.size : !head!.hasMessages);
 
+/** A channel that is left out is taken to have delivered its messages, which a held one may never have done. */
+const dropsHold = ({ head, origins }: IncomingObject): boolean =>
+  head!.channels?.some((channel) => "hold" in channel && origins?.has(channel.origin) === false) === true;
+
 const termsOf = (object: IncomingObject, existing: string): string =>
   binaryOf(
     JSON.stringify({
@@ -67,6 +71,7 @@ const termsOf = (object: IncomingObject, existing: string): string =>
       isAtSource: object.isAtSource,
       hasTriggered: hasTriggered(object.tables),
       hasMessages: object.head!.hasMessages,
+      dropsHold: dropsHold(object),
       revision: object.edit?.revision,
       messaging: keepsMessaging(object) ? object.head!.messaging : undefined,
     }),
@@ -117,6 +122,7 @@ local function obstacle()
   local hasLived = exists or old.tables
   if new.hasTriggered and not new.revision and (hasLived or new.isAtSource) then return 'told' end
   if new.hasMessages and hasLived and not new.isAtSource then return 'sent' end
+  if new.dropsHold and not isSending then return 'held' end
 end`;
 
 /** Without the staged key, this is a repetition after a lost reply. */
