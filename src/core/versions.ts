@@ -162,8 +162,6 @@ export const SINCE = {
   // Release 1.2.
   /** A command in the log that meets a damaged collection is refused, and changes nothing. */
   refusedDamage: 11,
-  /** Values in the state store may be compressed with symbol tables. */
-  compressedValues: 11,
   /** A short script leaves no trace in the costs of its log entry, apart from its reply. */
   shortScripts: 11,
 

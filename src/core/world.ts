@@ -188,6 +188,8 @@ export interface Store {
    * neighbouring data. Absent in stores that free space immediately.
    */
   reclaim?(done: Done): void;
+  /** Rewrites the files that hold [from, to), so that none keeps a replaced value. Absent where none would. */
+  compact?(from: Uint8Array, to: Uint8Array, done: Done): void;
   /** Estimates the bytes that [from, to) takes on disk. The latest writes may be missing. Absent in wrappers. */
   sizeOf?(from: Uint8Array, to: Uint8Array, done: Done<number>): void;
   snapshot(): StoreSnapshot;

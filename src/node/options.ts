@@ -112,7 +112,6 @@ export interface NodeLimits {
   readonly logSegmentBytes: number;
   /** Values from this size on are stored in files of their own. */
   readonly valueFileBytes: number;
-  readonly compressionTables: boolean;
   readonly snapshotChunkBytes: number;
   /** Memory of one shard's changes that watchers can go back to. */
   readonly watchHistoryBytes: number;
@@ -272,7 +271,6 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   logRetainBytes: 256 * MIB,
   logSegmentBytes: 16 * MIB,
   valueFileBytes: 64 * 1024,
-  compressionTables: true,
   snapshotChunkBytes: MIB / 4,
   watchHistoryBytes: 4 * MIB,
   watchHistoryChanges: 10_000,

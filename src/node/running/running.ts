@@ -114,6 +114,7 @@ export class Running {
   readonly #compaction: LogCompaction;
   readonly #marks: MarkExchange;
   readonly #comparisons: Comparisons;
+  #hasSymbolTables = false;
   /** The peer protocol version of this build. */
   readonly #ownVersion: number;
   /** The node goes on from an old copy of its directory, because the cluster needs it. */
@@ -600,7 +601,13 @@ export class Running {
     const { state } = this.storage;
     state.addChecksums(() => !this.space.isFull);
     state.shareFiles(() => this.space.room);
-    if (this.context.options.limits.compressionTables) state.compressValues();
+    const hasTables = !state.removeSymbolTables(() => this.space.spareAt(this.context.self) > 0);
+    if (hasTables !== this.#hasSymbolTables)
+      this.context.logger.info(
+        {},
+        hasTables ? "removing the tables for compression" : "the tables for compression are removed",
+      );
+    this.#hasSymbolTables = hasTables;
   }
 
   #measureRoundTrips(): void {

@@ -280,11 +280,6 @@ export interface NodeSettings {
     readonly snapshotChunkBytes?: Size;
     /** Larger values get uncompressed files; some strings, from 1/32 of it. Default: 65536. */
     readonly valueFileBytes?: Size;
-    /**
-     * Learn frequent fragments of strings, and compress new strings with them. The fragments outlive deleted
-     * data. Default: true.
-     */
-    readonly compressionTables?: boolean;
   };
   readonly raft?: {
     /** Shortest time without a heartbeat after which a follower starts an election. Default: 300. */

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { DEFAULT_NODE_LIMITS } from "../../node/options.ts";
 import { DEFAULT_OPTIONS as DEFAULT_RESP_OPTIONS } from "./resp-limits.ts";
-import { KIB, MIB, duration, count, byteCount, toggle } from "./kinds.ts";
+import { KIB, MIB, duration, count, byteCount } from "./kinds.ts";
 
 export const limits = z.strictObject({
   requestTimeout: duration(
@@ -165,9 +165,5 @@ export const storage = z.strictObject({
     DEFAULT_NODE_LIMITS.valueFileBytes,
     4 * KIB,
     "Larger values get uncompressed files; some strings, from 1/32 of it.",
-  ),
-  compressionTables: toggle(
-    DEFAULT_NODE_LIMITS.compressionTables,
-    "Learn frequent fragments of strings, and compress new strings with them. The fragments outlive deleted data.",
   ),
 });

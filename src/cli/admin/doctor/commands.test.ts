@@ -19,12 +19,9 @@ import { syncBuiltinESMExports } from "node:module";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ClassicLevel } from "classic-level";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { encodeChecked } from "../../../io/storage/checked-json.ts";
-import { SYMBOL_TABLES_RANGE } from "../../../io/storage/state/keys.ts";
-import { References } from "../../../io/storage/state/values/reference.ts";
 import { tryLockFolder } from "../../../io/world/platform/folder-lock.ts";
 import * as catalogState from "../../../node/catalog/state.ts";
 import { startServer } from "../../../server/start-server.ts";
@@ -342,19 +339,4 @@ test("the working copies of a killed command are removed, and those of a running
   const lock = await tryLockFolder(join(scratch, "kvorum-copies-locked-running"));
   await doctor(original, "--scratch", scratch).finally(() => lock!.release());
   expect(readdirSync(scratch)).toEqual(["kvorum-copies-locked-running"]);
-});
-
-test("doctor finds that a table for compression is missing", async () => {
-  const directory = mkdtempSync(join(root, "compressed-"));
-  const compressed = vi.spyOn(References.prototype, "encodeCompressed");
-  onTestFinished(() => compressed.mockRestore());
-  await serving(serve(directory), async (address) => {
-    for (let i = 0; compressed.mock.calls.length === 0; i++)
-      await kvorum("set", "-a", address, `k${i}`, "some text,".repeat(2000));
-  });
-  expect((await doctor(directory)).code).toBe(0);
-  const db = new ClassicLevel<Uint8Array>(join(directory, "state"), { keyEncoding: "view" });
-  await db.clear({ gte: SYMBOL_TABLES_RANGE.from, lt: SYMBOL_TABLES_RANGE.to });
-  await db.close();
-  expect(await doctor(directory)).toMatchObject({ code: 4, out: expect.stringContaining("symbol table") });
 });

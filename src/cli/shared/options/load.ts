@@ -152,7 +152,7 @@ function environmentLayer(env: Environment, problems: string[], warnings: string
 }
 
 /** Options of earlier releases, which do not keep a node from starting. */
-const REMOVED = ["storage.drainWhenFull"];
+const REMOVED = ["storage.compressionTables", "storage.drainWhenFull"];
 
 function fileLayer(path: string | undefined, problems: string[], warnings: string[]): Map<string, Given> {
   const given = new Map<string, Given>();

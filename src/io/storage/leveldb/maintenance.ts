@@ -57,7 +57,7 @@ export class Maintenance {
 
   /** Queues a task, unless one of its kind is waiting. Never rejects. */
   run(
-    kind: "history" | "scan" | "cleared" | "replaced" | "reclaim" | "unpinned" | "split",
+    kind: "history" | "scan" | "cleared" | "replaced" | "reclaim" | "range" | "unpinned" | "split",
     task: () => Promise<void>,
   ): Promise<void> {
     if (this.#waiting.has(kind)) return Promise.resolve();

@@ -212,6 +212,11 @@ export class CheckedStore implements Store {
     else this.#store.reclaim(done);
   }
 
+  compact(from: Uint8Array, to: Uint8Array, done: Done): void {
+    if (this.#store.compact === undefined) this.#clock.defer(() => done(null));
+    else this.#store.compact(from, to, done);
+  }
+
   snapshot(): StoreSnapshot {
     return new CheckedSnapshot(this.#store.snapshot(), this.#boundary);
   }

@@ -9,7 +9,7 @@ import type { LogIndex } from "../../../core/replication/machine.ts";
 /** The newest format of a store. One with a higher one was written by a newer Kvorum and is refused. */
 export const FORMAT_VERSION = 2;
 /**
- * A store keeps this format until a value is first compressed or put into a file, so that older versions can open it
+ * A store keeps this format until a value is first put into a file, so that older versions can open it
  * until then.
  */
 export const FIRST_FORMAT_VERSION = 1;

@@ -3,7 +3,7 @@
  *
  *     00 "format"                            -> u32 format version
  *     00 "purge" group:u32                   -> (empty)   a destroyed group that is not fully purged yet
- *     00 "table" number:u32                  -> a symbol table, with which values are compressed
+ *     00 "table" number:u32                  -> a symbol table of an earlier release (`values/old-data`)
  *     00 "values"                            -> the mark of references and compressed values, once there are any
  *     01 group:u32 01                        -> generations: which one is current, which one comes next
  *     01 group:u32 02                        -> applied: the records' log index and the host's meta bytes
@@ -84,12 +84,6 @@ export const PROBE_KEY: Uint8Array = Uint8Array.of(NODE, ...binaryBytes("probe")
 export const VALUE_MARK_KEY: Uint8Array = Uint8Array.of(NODE, ...binaryBytes("values"));
 
 export const SYMBOL_TABLES_RANGE: KeyRange = withPrefix(Uint8Array.of(NODE, ...binaryBytes(TABLE)));
-
-export function symbolTableKey(number: number): Uint8Array {
-  const key = Uint8Array.of(...SYMBOL_TABLES_RANGE.from, 0, 0, 0, 0);
-  writeU32(key, 1 + TABLE.length, number);
-  return key;
-}
 
 export const symbolTableNumberOf = (key: Uint8Array): number => readU32(key, 1 + TABLE.length);
 

@@ -283,6 +283,15 @@ class LevelStore implements Store {
     );
   }
 
+  compact(from: Uint8Array, to: Uint8Array, done: Done): void {
+    let compaction: Promise<void> | undefined;
+    // Maintenance only logs a failure, and skips a task once the store has stopped.
+    const ended = this.#maintenance
+      .run("range", () => (compaction = this.#compactor.compact({ from, to })))
+      .then(() => compaction ?? Promise.reject(new DiskError("io", this.#path, "the store has stopped")));
+    void settle(ended, this.#path, done);
+  }
+
   sizeOf(from: Uint8Array, to: Uint8Array, done: Done<number>): void {
     void settle(this.#db.level.approximateSize(from, to), this.#path, done);
   }

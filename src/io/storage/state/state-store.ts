@@ -263,9 +263,9 @@ export class StateStore {
     if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand, this.#limits.indexBytes);
   }
 
-  /** Versions before `SINCE.compressedValues` cannot read the store afterwards. */
-  compressValues(): void {
-    this.#filed.compressValues();
+  /** See `FiledStore.removeTables`. */
+  removeSymbolTables(hasRoom: () => boolean): boolean {
+    return this.#filed.removeTables(() => this.#failed === null && hasRoom(), this.#demand);
   }
 
   /** See `FiledStore.collectorBytes`. */

@@ -1,9 +1,7 @@
-/** Shared value files and compressed values in a cluster, in virtual time. */
+/** Shared value files in a cluster, in virtual time. */
 import { expect, test, vi } from "vitest";
 import { SINCE } from "../../../core/versions.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
-import { Compressor } from "../../../io/storage/state/values/compressor.ts";
-import { References } from "../../../io/storage/state/values/reference.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`);
@@ -43,29 +41,6 @@ test("values share no file while an upgrade can go back", () => {
   expect(read(story)).toEqual(KEYS.map(valueOf));
 });
 
-test("no value is compressed while an upgrade can go back", () => {
-  const old = SINCE.compressedValues - 1;
-  const story = new Story({ defaultShards: 1, nodes: 1, peerVersion: old });
-  const host = story.host("n1");
-  const compressed = vi.spyOn(References.prototype, "encodeCompressed");
-  const restart = (version: number): void => {
-    host.crash("process");
-    host.peerVersion = version;
-    host.start();
-    story.ready();
-  };
-  story.admin("n1", { type: "upgrade-hold" });
-  restart(PEER_VERSION);
-  for (let i = 0; i < 8; i++) write(story);
-  expect(compressed).not.toHaveBeenCalled();
-  story.admin("n1", { type: "upgrade-finish" });
-  for (let i = 0; i < 8; i++) write(story);
-  expect(compressed).toHaveBeenCalled();
-  compressed.mockRestore();
-  restart(PEER_VERSION);
-  expect(read(story)).toEqual(KEYS.map(valueOf));
-});
-
 test("a running node finds a flipped bit in a shared file, and is repaired from the others", () => {
   const story = new Story({ ...OPTIONS, peerVersion: PEER_VERSION });
   write(story);
@@ -95,12 +70,4 @@ test("a node that has lost its log stops reading its value files, and is repaire
   story.ready();
   expect(story.statusOf("n1").id).not.toBe(id);
   expect(read(story)).toEqual(KEYS.map(valueOf));
-});
-
-test("a node without tables for compression samples no value", () => {
-  const story = new Story({ defaultShards: 1, nodes: 1, limits: { compressionTables: false } });
-  const compress = vi.spyOn(Compressor.prototype, "compress");
-  write(story);
-  expect(compress).not.toHaveBeenCalled();
-  compress.mockRestore();
 });

@@ -1,6 +1,6 @@
 /**
  * A store wrapper that keeps large values in separate files, so that LevelDB does not rewrite them in every
- * compaction, and compresses others (`compressor.ts`). This is transparent to callers.
+ * compaction. This is transparent to callers.
  *
  *     write:  value -> synced file -> atomic batch (record refers to file, file is listed) -> done
  *     change: atomic batch (record replaced or deleted, file unlisted) -> done
@@ -20,11 +20,12 @@ import type {
   StoreSnapshot,
 } from "../../../../core/world.ts";
 import { type Operation, OperationQueue } from "../../disk/operation-queue.ts";
-import { type Demand, Pacer, weightOf } from "../../pacer.ts";
+import { type Demand, Pacer } from "../../pacer.ts";
 import { isRecordKey, sharedFileKey, spaceOf, valueFileKey } from "../keys.ts";
 import { Collector, type Volume } from "./collector.ts";
-import type { Compressor } from "./compressor.ts";
 import type { FileList } from "./file-list.ts";
+import type { SymbolTables } from "./old-data/symbol-tables.ts";
+import { TableRemoval } from "./old-data/table-removal.ts";
 import { PageReader } from "./page-reader.ts";
 import { isWhole, type Reference, type References } from "./reference.ts";
 import { intoFiles, MAX_SHARED_FILE_BYTES, minFiledBytes, type Sharing } from "./shared-file.ts";
@@ -37,16 +38,16 @@ export interface FiledStoreOptions {
   readonly clock: Clock;
   readonly folder: ValueFolder;
   readonly references: References;
-  readonly compressor: Compressor;
+  readonly tables: SymbolTables;
   /** Values from this size on are in files. */
   readonly minBytes: number;
   /**
-   * Spaces whose records are looked up one by one. Only their values share files or are compressed: the elements of
-   * a collection are read together, which LevelDB does faster.
+   * Spaces whose records are looked up one by one. Only their values share files: the elements of a collection are
+   * read together, which LevelDB does faster.
    */
   readonly isReadAlone: (space: string) => boolean;
   readonly list: FileList;
-  /** Operations that must accompany the first write of a reference or a compressed value. */
+  /** Operations that must accompany the first write of a reference. */
   readonly announcement: readonly StoreOperation[];
   /** Files that nothing refers to. */
   readonly leftOver: readonly number[];
@@ -56,8 +57,6 @@ type StorePut = Extract<StoreOperation, { type: "put" }>;
 
 /** Listed records that are deleted by one step of `clear`. */
 const CLEAR_FILES = 1024;
-/** A step of training takes about as long as placing so many records. */
-const TRAINING_STEP_WEIGHT = 8;
 
 /** A write, rewritten so that its large values are references to files. */
 class Placement {
@@ -100,8 +99,8 @@ export class FiledStore implements Store {
   readonly #clock: Clock;
   readonly #folder: ValueFolder;
   readonly #references: References;
-  readonly #compressor: Compressor;
-  #compresses = false;
+  readonly #tables: SymbolTables;
+  #tableRemoval: TableRemoval | null = null;
   readonly #minBytes: number;
   readonly #isReadAlone: (key: Uint8Array) => boolean;
   readonly #list: FileList;
@@ -134,7 +133,7 @@ export class FiledStore implements Store {
     this.#placing = new Pacer(this.#clock, { uses: 0 });
     this.#folder = options.folder;
     this.#references = options.references;
-    this.#compressor = options.compressor;
+    this.#tables = options.tables;
     this.#minBytes = options.minBytes;
     this.#isReadAlone = (key) => options.isReadAlone(spaceOf(key));
     this.#list = options.list;
@@ -148,9 +147,9 @@ export class FiledStore implements Store {
       () => this.#collector?.onRemoved(),
     );
     this.#scrubber = new ValueScrubber(this.#clock, this.#folder, this.#list.files, this.#unneeded, fail);
-    const { store, clock, folder, references, compressor } = options;
+    const { store, clock, folder, references, tables } = options;
     const refusal = (): DiskError | null => (this.#closing === null ? null : closedError());
-    this.#pages = new PageReader({ store, clock, folder, references, compressor, refusal, fail });
+    this.#pages = new PageReader({ store, clock, folder, references, tables, refusal, fail });
     this.#leftOver = options.leftOver;
   }
 
@@ -187,7 +186,7 @@ export class FiledStore implements Store {
         exclusively: (operation) => this.#exclusively(operation),
         write: ({ operations, unlisted }, sharing, done) => this.#write(operations, unlisted, sharing, done),
         isBeingCleared: (id) => [...this.#clearing].some(([to, from]) => from <= id && id < to),
-        isStopped: () => this.#closing !== null || this.#failed !== null || this.isStuck,
+        isStopped: () => this.#isStopped,
         fail: (error) => this.#fail(error),
       },
       volume,
@@ -196,9 +195,27 @@ export class FiledStore implements Store {
     this.#collector.wake();
   }
 
-  /** Lets values be compressed from now on. */
-  compressValues(): void {
-    this.#compresses = true;
+  /** See `TableRemoval.resume`. Call it periodically. */
+  removeTables(hasRoom: () => boolean, demand: Readonly<Demand>): boolean {
+    if (this.#tables.keys.length === 0) return true;
+    this.#tableRemoval ??= new TableRemoval(
+      {
+        store: this.#store,
+        clock: this.#clock,
+        references: this.#references,
+        tables: this.#tables,
+        exclusively: this.#exclusively.bind(this),
+        clearing: this.#clearing,
+        isStopped: () => this.#isStopped,
+        fail: (error) => this.#fail(error),
+      },
+      demand,
+    );
+    return this.#tableRemoval.resume(() => !this.#isStopped && hasRoom());
+  }
+
+  get #isStopped(): boolean {
+    return this.#closing !== null || this.#failed !== null || this.isStuck;
   }
 
   #fail(error: DiskError): void {
@@ -219,7 +236,7 @@ export class FiledStore implements Store {
     const value = this.#store.get(key);
     if (value === undefined) return undefined;
     const compressed = this.#references.decodeCompressed(value);
-    if (compressed !== null) return this.#compressor.decompress(compressed);
+    if (compressed !== null) return this.#tables.decompress(compressed);
     const reference = this.#references.decode(value);
     return reference === null ? value : this.#folder.readNow(reference);
   }
@@ -347,41 +364,9 @@ export class FiledStore implements Store {
     );
     const files = intoFiles(large, this.#minBytes, sharing, this.#isReadAlone);
     this.#folder.write(files, this.#minBytes, (error, made) => {
-      if (error === null) this.#trainIfDue(() => this.#writeRecords(operations, unlisted, made!, done));
+      if (error === null) this.#writeRecords(operations, unlisted, made!, done);
       else done(error);
     });
-  }
-
-  #trainIfDue(then: () => void): void {
-    if (!this.#compressor.isTrainingDue) return then();
-    const training = this.#compressor.train();
-    const go = (): void =>
-      this.#placing.run((finish, records) => {
-        let isOver = false;
-        for (let left = records; left > 0 && !isOver; left -= TRAINING_STEP_WEIGHT)
-          isOver = training.next().done === true;
-        finish();
-        if (isOver) then();
-        else go();
-      });
-    go();
-  }
-
-  #isCompressible(operation: StoreOperation): operation is StorePut {
-    return (
-      this.#compresses &&
-      operation.type === "put" &&
-      this.#compressor.takes(operation.value) &&
-      isRecordKey(operation.key) &&
-      this.#isReadAlone(operation.key)
-    );
-  }
-
-  #compressed(put: StorePut): StorePut {
-    const compressed = this.#compressor.compress(put.key, put.value);
-    return compressed === null
-      ? put
-      : { type: "put", key: put.key, value: this.#references.encodeCompressed(compressed) };
   }
 
   #writeRecords(
@@ -390,17 +375,14 @@ export class FiledStore implements Store {
     made: WrittenFiles,
     done: Done,
   ): void {
-    const hasFiles = this.#list.files.size > 0 || made.files.length > 0;
-    if (!hasFiles && !operations.some((each) => this.#isCompressible(each))) {
+    if (this.#list.files.size === 0 && made.files.length === 0) {
       this.#store.write(operations, done);
       return;
     }
     this.#lastFile = made.files.at(-1) ?? this.#lastFile;
     const placement = new Placement();
-    const table = this.#compressor.unstored;
-    const announces = made.files.length > 0 || table !== null;
+    const announces = made.files.length > 0;
     if (announces) placement.operations.push(...this.#announcement);
-    if (table !== null) placement.operations.push(table);
     for (const key of unlisted) this.#relist(placement, key, null);
     for (const whole of made.shared) this.#relist(placement, sharedFileKey(whole.file), whole);
     let at = 0;
@@ -412,12 +394,8 @@ export class FiledStore implements Store {
           const reference = operation.type === "put" ? made.references.get(operation) : undefined;
           if (reference !== undefined)
             placement.operations.push({ type: "put", key, value: this.#references.encode(reference) });
-          else if (this.#isCompressible(operation)) {
-            placement.operations.push(this.#compressed(operation));
-            left -= weightOf(operation.value) - 1;
-          } else placement.operations.push(operation);
-          if (hasFiles)
-            this.#relist(placement, key, reference !== undefined && reference.weight > 0 ? reference : null);
+          else placement.operations.push(operation);
+          this.#relist(placement, key, reference !== undefined && reference.weight > 0 ? reference : null);
         }
         finish();
         if (at < operations.length) {
@@ -425,7 +403,7 @@ export class FiledStore implements Store {
           return;
         }
         this.#store.write(placement.operations, (error) => {
-          if (error === null && announces) [this.#announcement, this.#compressor.unstored] = [[], null];
+          if (error === null && announces) this.#announcement = [];
           this.#written(placement, made, error);
           done(error);
         });

@@ -5,9 +5,9 @@ import { DiskError } from "../../../../core/world.ts";
 import type { Clock, Done, Random, Store, StoreOperation, Verification } from "../../../../core/world.ts";
 import { decodeFormat, encodeFormat, FORMAT_VERSION } from "../control.ts";
 import { FORMAT_KEY, successor, SYMBOL_TABLES_RANGE, VALUE_FILES_RANGE, VALUE_MARK_KEY } from "../keys.ts";
-import { Compressor, MAX_TABLES } from "./compressor.ts";
 import { FileList } from "./file-list.ts";
 import { FiledStore, type FiledStoreOptions } from "./filed-store.ts";
+import { MAX_TABLES, SymbolTables } from "./old-data/symbol-tables.ts";
 import { MARK_BYTES, References } from "./reference.ts";
 import type { Reference } from "./reference.ts";
 import { pathInStore, ValueFolder } from "./value-folder.ts";
@@ -75,13 +75,13 @@ export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): vo
           done(damage);
           return;
         }
-        const tables = { ...SYMBOL_TABLES_RANGE, limit: MAX_TABLES, limitBytes: Number.MAX_SAFE_INTEGER };
-        store.range(tables, (error, page) => {
+        const range = { ...SYMBOL_TABLES_RANGE, limit: MAX_TABLES, limitBytes: Number.MAX_SAFE_INTEGER };
+        store.range(range, (error, page) => {
           if (error !== null) return done(error);
-          const compressor = new Compressor(page!.entries, options.minBytes, random);
+          const tables = new SymbolTables(page!.entries);
           done(
             null,
-            new FiledStore({ ...options, folder, references, compressor, list, announcement, leftOver }),
+            new FiledStore({ ...options, folder, references, tables, list, announcement, leftOver }),
           );
         });
       });

@@ -3,7 +3,7 @@ import type { Millis } from "../../../../core/replication/machine.ts";
 import { DiskError } from "../../../../core/world.ts";
 import type { Clock, Done, Store, StoreEntry, StorePage, StoreRange } from "../../../../core/world.ts";
 import { successor } from "../keys.ts";
-import type { Compressor } from "./compressor.ts";
+import type { SymbolTables } from "./old-data/symbol-tables.ts";
 import { type Compressed, isWhole, type Reference, type References } from "./reference.ts";
 import type { ValueFolder } from "./value-folder.ts";
 
@@ -18,7 +18,7 @@ interface Source {
   readonly clock: Clock;
   readonly folder: ValueFolder;
   readonly references: References;
-  readonly compressor: Compressor;
+  readonly tables: SymbolTables;
   /** Why reading must end, if it must. */
   refusal(): DiskError | null;
   /** Reports a damaged file. A backup or a comparison only passes its error on, which starts no repair. */
@@ -116,7 +116,7 @@ function readValues(
   entries: StoreEntry[],
   done: Done,
 ): void {
-  const { clock, folder, compressor } = source;
+  const { clock, folder, tables } = source;
   const fill = (read: readonly Wanted[], values: readonly Uint8Array[]): void =>
     read.forEach(({ at }, i) => (entries[at] = { key: entries[at]!.key, value: values[i]! }));
   const reads = intoReads(wanted);
@@ -128,7 +128,7 @@ function readValues(
     while (toDecompress.length > 0) {
       const { at, compressed } = toDecompress.pop()!;
       try {
-        entries[at] = { key: entries[at]!.key, value: compressor.decompress(compressed) };
+        entries[at] = { key: entries[at]!.key, value: tables.decompress(compressed) };
       } catch (error) {
         if (!(error instanceof DiskError)) throw error;
         return done(error);

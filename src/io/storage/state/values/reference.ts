@@ -3,7 +3,7 @@
  *
  *     mark:16 file:u64 length:u32 crc32:u32 [offset:u32 weight:u32]
  *
- * Or in a record whose value is compressed (`compressor.ts`). Only `table` has its highest bit set:
+ * Or in a record that an earlier release has compressed (`old-data`). Only `table` has its highest bit set:
  *
  *     mark:16 table:u32 length:u16 codes
  *
@@ -16,7 +16,7 @@ import { Slabs } from "../../../../core/encoding/slabs.ts";
 export const MARK_BYTES = 16;
 const WHOLE_BYTES = 32;
 const PART_BYTES = 40;
-export const COMPRESSED_HEADER_BYTES = 22;
+const COMPRESSED_HEADER_BYTES = 22;
 export const FIRST_TABLE = 2 ** 31;
 
 export interface Reference {
@@ -75,16 +75,6 @@ export class References {
       offset: isPart ? readU32(value, 32) : 0,
       weight: isPart ? readU32(value, 36) : length,
     };
-  }
-
-  encodeCompressed({ table, length, codes }: Compressed): Uint8Array {
-    const bytes = slabs.take(COMPRESSED_HEADER_BYTES + codes.length);
-    bytes.set(this.#mark);
-    writeU32(bytes, 16, table);
-    bytes[20] = length >>> 8;
-    bytes[21] = length;
-    bytes.set(codes, COMPRESSED_HEADER_BYTES);
-    return bytes;
   }
 
   /** Returns null for any other value. */

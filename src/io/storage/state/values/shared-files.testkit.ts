@@ -19,8 +19,6 @@ export class Sharing {
   room = Infinity;
   /** Whether the records count as the elements of a collection. */
   isCollection = false;
-  /** From the next restart on. */
-  compresses = false;
   /** What a value is filled up with. */
   padding = (): string => " ";
   #writes = 0;
@@ -39,7 +37,6 @@ export class Sharing {
 
   restart(): void {
     this.node.restart();
-    if (this.compresses) this.node.state.compressValues();
     this.node.state.shareFiles(() => this.room);
   }
 
@@ -89,14 +86,12 @@ export class Sharing {
 
 const KEYS = 200;
 
-/** Writes, snapshots, full disks, crashes and a purge meet the collector and training. Throws what is wrong. */
+/** Writes, snapshots, full disks, crashes and a purge meet the collector. Throws what is wrong. */
 export class CollectorFuzz {
   readonly #story: Sharing;
 
   constructor(seed: number) {
     this.#story = new Sharing(KEYS, seed);
-    this.#story.compresses = true;
-    this.#story.restart();
   }
 
   run(): void {
@@ -119,8 +114,6 @@ export class CollectorFuzz {
     const story = this.#story;
     const { node } = story;
     story.room = this.#any(Infinity, Infinity, Infinity, 20_000, -1);
-    const padding = this.#any(" ", " ", "ab", "0123456789");
-    story.padding = () => padding;
     story.change(story.some(KEYS, this.#any(0.05, 0.6)), this.#any(0, 5, 40, 200, 200, 600));
     story.change(story.some(KEYS, 0.01), 5000);
     node.flush();
