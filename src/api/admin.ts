@@ -115,8 +115,17 @@ export interface RepairOrder {
 export interface KeyFinding {
   /** Quotes, backslashes and bytes that are not printable ASCII are written as `\xNN`. */
   readonly key: string;
-  /** The first three still need a repair. See "Repairing keys" in docs/operating/damage.md. */
-  readonly state: "differs" | "damaged" | "undecided" | "repaired" | "preferred" | "recounted" | "removed";
+  /** The first four still need a repair. See "Repairing keys" in docs/operating/damage.md. */
+  readonly state:
+    | "differs"
+    | "damaged"
+    | "undecided"
+    | "closed"
+    | "repaired"
+    | "preferred"
+    | "recounted"
+    | "removed"
+    | "reopened";
 }
 
 export interface Damage {

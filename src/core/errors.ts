@@ -228,7 +228,7 @@ export const ERRORS = {
   damaged: {
     definite: true,
     status: 500,
-    sentence: "The stored records of a collection contradict each other.",
+    sentence: "The stored records of a key contradict each other.",
     hint: "Run `kvorum verify --repair` to find and repair such keys.",
   },
   "config-change-pending": {

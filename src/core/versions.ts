@@ -190,4 +190,6 @@ export const SINCE = {
   counterLifetimes: 13,
   /** One node orders the messages of all channels, and a shard's replicas pass on what its log publishes. */
   sequencedChannels: 13,
+  /** The catalog closes the keys that a comparison has found damaged, and the scope of a script lists them. */
+  closedDamage: 13,
 } as const;

@@ -96,3 +96,8 @@ export function escapedKey(key: string): string {
   const escaped = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
   return key.replace(/[^ -~]|["\\]/g, escaped);
 }
+
+/** The details of `damaged` for keys that a comparison has closed. A listing may be that of another key's owner. */
+export const closedAsDamaged = (key: string): string =>
+  `The key ${textOfKey(key)} is closed, since a comparison of replicas has found it damaged.`;
+export const MAY_REACH_DAMAGE = "This may reach keys that are closed as damaged.";

@@ -4,6 +4,7 @@ import { ALL_SLOTS } from "../../core/placement/slots.ts";
 import { unitOf } from "../../core/placement/spans.ts";
 import { Failure } from "../../core/reply.ts";
 import { beginningOf } from "../engine/arguments/glob.ts";
+import { MAY_REACH_DAMAGE, storedFailure } from "../engine/failures.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";
 import { refuseKey, type Scope } from "../engine/state/scope.ts";
 
@@ -24,6 +25,7 @@ export function refuseListing(scope: Scope, pattern: string): Failure | null {
   const { keyspace, others, handedOver, slots, shards, isKeyGroup } = scope;
   if (scope.hasClosedKeys === true) return RESTORING;
   const { literal, isWhole, admits } = beginningOf(pattern);
+  if (scope.damagedKeys?.some(admits) === true) return storedFailure("damaged", MAY_REACH_DAMAGE);
   const isInKeyspace =
     keyspace === ""
       ? ![...others, ...(handedOver?.states.keys() ?? [])].some((name) => admits(`${name}:`))

@@ -12,7 +12,7 @@ import type { NumberReport } from "./numbers.ts";
 import type { PlacementCommand } from "./placement-commands.ts";
 import type { HolderReady } from "./quorums.ts";
 import type { RangeCommand } from "./ranges.ts";
-import type { CatalogNode, LargerCluster, NodeAddresses, ClosedKeys } from "./state.ts";
+import type { CatalogNode, LargerCluster, NodeAddresses, ClosedKeys, DamagedKeys } from "./state.ts";
 import type { ViewCommand } from "./views.ts";
 
 export type CatalogCommand =
@@ -31,6 +31,7 @@ export type CatalogCommand =
   | Extract<AdminRequest, { readonly type: `keyspace-${string}` }>
   | HandoverStep
   | RestoreCommand
+  | DamageReport
   | { readonly type: "cluster-yield"; readonly to: LargerCluster | null; readonly isChosen: boolean }
   | UserSet
   | UserDelete
@@ -62,6 +63,15 @@ export interface AcceptorsMoved {
   readonly type: "acceptors-moved";
   readonly group: GroupId;
   readonly epoch: number;
+}
+
+/** Proposed by a group's leader. A finding adds to the closed keys, and a repair replaces them. */
+export interface DamageReport {
+  readonly type: "damage-found" | "damage-repaired";
+  readonly group: GroupId;
+  readonly found: DamagedKeys;
+  /** The leader's version of the catalog when the comparison began. */
+  readonly since: number;
 }
 
 export interface ClaimedKeys extends ClosedKeys {

@@ -12,6 +12,7 @@ import { changeQuarantineState, EMPTY_QUARANTINE, type QuarantineCommand } from 
 import { recordBackup } from "./backups.ts";
 import { changeChannels } from "./channels.ts";
 import type { CatalogCommand, AcceptorsMoved } from "./command-types.ts";
+import { recordDamage, refuseMovingDamage, withoutHealedDamage } from "./damaged-keys.ts";
 import { refuseForDatabase } from "./databases.ts";
 import {
   beginHandover,
@@ -71,7 +72,7 @@ function conclude(catalog: Catalog, outcome: Outcome): CatalogChange {
     withoutLostHolders(withHoldersMoved(catalog, withoutUnaskedKeyGroups(changed))),
   );
   return {
-    catalog: withNewHistories(catalog, withOnlyFoundersDeparted(placed)),
+    catalog: withNewHistories(catalog, withOnlyFoundersDeparted(withoutHealedDamage(placed))),
     result: { ok: true, ...answer },
   };
 }
@@ -110,6 +111,7 @@ export function applyCatalogCommand(catalog: Catalog, command: CatalogCommand): 
     conflict === null
       ? (refuseForDatabase(catalog, command) ??
         refuseWhileRestoring(catalog, command) ??
+        refuseMovingDamage(catalog, command) ??
         decide(catalog, command))
       : changePending(conflict);
   return "result" in decided ? decided : conclude(catalog, decided);
@@ -157,6 +159,9 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
     case "restore-close":
     case "restore-open":
       return changeRestoring(catalog, command);
+    case "damage-found":
+    case "damage-repaired":
+      return recordDamage(catalog, command);
     case "user-set":
       return setUser(catalog, command);
     case "user-delete":

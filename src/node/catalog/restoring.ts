@@ -169,7 +169,7 @@ export function refuseWhileRestoring(catalog: Catalog, command: CatalogCommand):
 const RESTORING: ReadonlySet<string> = new Set([".restore", ".restore-vacate", ".restore-tokens", ".header"]);
 
 /** Commands with keys by which restores, backups and moves do their work. */
-const isMaintenance = ({ name, housekeeping }: CommandSpec): boolean =>
+export const isMaintenance = ({ name, housekeeping }: CommandSpec): boolean =>
   housekeeping || RESTORING.has(name) || name.startsWith(".range-");
 
 const sentenceOf = (closed: ClosedKeys | undefined): string | null =>

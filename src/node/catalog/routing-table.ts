@@ -5,6 +5,9 @@ import { databaseOfKeyspace, isDatabase } from "../../core/keys/databases.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { Site } from "../../core/replication/mesh.ts";
 import { type Consistency, isExternal, isMerging, promisesOf } from "../../core/replication/replications.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import type { Reached } from "./closed-listings.ts";
+import { type DamagedShard, damagedShardsOf } from "./damaged-keys.ts";
 import { ClosedShards } from "./restoring.ts";
 import { isShadow } from "./shadow.ts";
 import {
@@ -33,6 +36,8 @@ export class RoutingTable {
   readonly hasRanges: boolean;
   /** Null unless a restore has closed keys. */
   readonly closed: ClosedShards | null;
+  /** The shards that have closed keys as damaged. */
+  readonly damaged: ReadonlyMap<GroupId, DamagedShard>;
   readonly #keyspaces: ReadonlyMap<string, CatalogKeyspace>;
   readonly #groups: ReadonlyMap<GroupId, CatalogGroup>;
   readonly #merging: ReadonlySet<GroupId>;
@@ -48,6 +53,7 @@ export class RoutingTable {
     this.catalog = catalog;
     this.hasRanges = catalog.keyspaces.some(({ layout }) => layout !== undefined);
     this.closed = restoring.length > 0 ? new ClosedShards(catalog, restoring) : null;
+    this.damaged = damagedShardsOf(catalog);
     this.clusterVersion = clusterVersion(catalog);
     this.#keyspaces = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
     this.#groups = new Map(catalog.groups.map((group) => [group.id, group]));
@@ -62,6 +68,15 @@ export class RoutingTable {
     this.#default = this.#keyspaces.get(DEFAULT_KEYSPACE);
     const databases = catalog.keyspaces.filter(({ name }) => isDatabase(name));
     this.#databases = new Map(databases.map((keyspace) => [databaseOfKeyspace(keyspace.name), keyspace]));
+  }
+
+  /** The first damaged keys that a listing may reach. Where keys move, one that is sent to a shard covers all. */
+  damageReachedBy(group: GroupId, call: CommandCall): Reached | undefined {
+    if (this.damaged.size === 0) return undefined;
+    const keyspace = this.keyspaceOfGroup(group);
+    return (keyspace?.layout === undefined ? [group] : keyspace.groups)
+      .flatMap((each) => this.damaged.get(each)?.reachedBy(call) ?? [])
+      .sort((a, b) => ((a.cutAt ?? "") < (b.cutAt ?? "") ? -1 : 1))[0];
   }
 
   /** Routes as if no keyspace that is placed by hash had been resharded. Idempotency keys stay there. */

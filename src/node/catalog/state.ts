@@ -146,6 +146,19 @@ export interface CatalogGroup {
   readonly numbers?: GroupNumbers;
   /** Only where its keyspace was created over keys of `default`. */
   readonly takenOver?: TakenOver;
+  /** Absent unless keys are closed as damaged. */
+  readonly damaged?: DamagedKeys;
+  /** The version of the catalog that has recorded the last repair. */
+  readonly repairedIn?: number;
+}
+
+export interface DamagedKeys {
+  /** Binary strings. */
+  readonly keys: readonly string[];
+  /** There are more. */
+  readonly isPartial?: true | undefined;
+  /** Only the replicas of these nodes disagree with an intact majority. */
+  readonly wrong?: readonly NodeId[] | undefined;
 }
 
 export interface CatalogKeyspace extends KeyspaceSpec {

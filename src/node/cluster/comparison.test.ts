@@ -156,7 +156,7 @@ test("a leader whose data differs from the majority's is named, and heals", () =
   expect(verify(story).equal).toBe(true);
 });
 
-test("two replicas that differ both keep their data, and report it until equal", () => {
+test("two replicas that differ both keep their data, and report it until a repair", () => {
   const story = filled("raft", 2);
   const { replicas } = story
     .host("n1")
@@ -174,8 +174,11 @@ test("two replicas that differ both keep their data, and report it until equal",
     expect(storage.problem).toContain("users/0: its replicas differ, and there is no majority");
   }
   for (let i = 0; i < KEYS; i++) story.do("n1", `del users:${i}`);
-  expect(verify(story).equal).toBe(true);
+  const { group, equal } = verify(story);
+  expect(equal).toBe(true);
   story.pass(100);
+  for (const host of hosts) expect(host.node!.status().storage.problem).toContain("closed a key");
+  story.admin("n1", { type: "verify", group, repair: {} });
   for (const host of hosts) expect(host.node!.status().storage.problem).toBeNull();
 });
 
@@ -215,7 +218,7 @@ test.each([
   story.until("a comparison", () => comparing.mock.calls.length === 1);
   story.pass(length);
   const ended = scheduler.now();
-  comparing.mock.calls[0]![3]({ equal: true } as Verification);
+  comparing.mock.calls[0]![3]({ group: comparing.mock.calls[0]![0], equal: true, replicas: [] });
 
   story.until("the next comparison", () => comparing.mock.calls.length === 2);
   expect(scheduler.now() - ended).toBeGreaterThanOrEqual(rest);

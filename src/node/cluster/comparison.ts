@@ -15,7 +15,8 @@
  * node, so the node first has each of its shards examined, and goes on only if the others agree and are intact.
  *
  * For `kvorum verify`, replicas keep their snapshots after the digest, so that the leader can name the affected
- * keys, and repair them on request (repair/SPEC.md).
+ * keys, close them, and repair them on request (repair/SPEC.md). A periodic comparison that finds a mismatch is
+ * followed by such a one, without a repair.
  *
  * A leader also notices when a replica lacks entries that it had acknowledged: its directory is an older
  * copy, or its disk lost synced data. That replica is told and heals too, since it may also have lost votes.
@@ -38,6 +39,7 @@ import { askEach, PeerQuestions } from "../network/peers/questions.ts";
 import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
 import type { Replica } from "../replicas/replica.ts";
 import { whyStopped } from "../requests/unanswered.ts";
+import { recordFindings } from "./repair/closing.ts";
 import { Examination, type Round } from "./repair/examination.ts";
 import { CATCH_UP_MS, ComparedSnapshots, type ComparedStore } from "./compared-snapshots.ts";
 import type { Answer, Message, Question, Verdict } from "./comparison-messages.ts";
@@ -47,7 +49,7 @@ type Leaderless = Exclude<Replica, OrderedReplica>;
 
 /**
  * A periodic comparison may take a `share` of each node's event-loop time. One that `onlyAsks` tells the replicas no
- * verdict. Others are an operator's.
+ * verdict. Others examine the keys.
  */
 type Purpose =
   | { readonly share: number }
@@ -114,6 +116,8 @@ export class Comparisons {
   readonly #aborts = new Set<() => void>();
   /** Groups to compare without delay. Every replica notes them, as the leader may change first. */
   readonly #urgent = new Set<GroupId>();
+  /** Groups whose findings the catalog has not taken. */
+  readonly #unrecorded = new Set<GroupId>();
   /** Repairs that this node leads. A comparison beside one would take a half-repaired replica for a wrong one. */
   #repairs = 0;
   #isComparing = false;
@@ -160,15 +164,23 @@ export class Comparisons {
       this.#compared.set(replica.group, last);
       const periods = (now - last.at) / every;
       const isDue = periods >= UNCHANGED_PERIODS || (periods >= 1 && last.state !== stateOf(replica));
-      if (!this.#urgent.delete(replica.group) && !isDue) continue;
+      const isAgain = this.#unrecorded.delete(replica.group);
+      if (!this.#urgent.delete(replica.group) && !isAgain && !isDue) continue;
       this.#isComparing = true;
-      this.verify(replica.group, self, { share }, ({ equal }) => {
+      const end = ({ equal }: Verification): void => {
         this.#isComparing = false;
         const took = clock.now() - now;
         if (took > REST_AFTER_MS) this.#restUntil = clock.now() + took;
         // What was written meanwhile is compared next time; the entry that the comparison itself ordered
         // changes nothing.
         this.#compared.set(replica.group, { at: clock.now(), state: equal ? stateOf(replica) : null });
+      };
+      this.verify(replica.group, self, { share }, (result) => {
+        const hasKeys = replica.kind === "ordered" && replica.group !== SYSTEM_GROUP;
+        const differs = result.replicas.some(({ state }) => state === "wrong" || state === "differs");
+        // In a later turn, so that the replicas have their verdicts first.
+        if (hasKeys && differs) clock.defer(() => this.verify(replica.group, self, { repair: null }, end));
+        else end(result);
       });
       return;
     }
@@ -304,18 +316,35 @@ export class Comparisons {
                 return this.#compareOrdered(replica, purpose, examination, 1, done);
               }
               const result = this.#compareDigests(group, voters, answers, examination?.unsound ?? []);
-              // Before the verdicts: the node that has asked may be the one that stops to heal.
-              done(result);
               const isComplete = this.#neededOf(replica).every((node) => nodes.includes(node));
-              // Healing discards all replicas of a node, whose votes the repair of other shards needs.
-              for (const [at, { state }] of result.replicas.entries())
-                this.#end(
-                  nodes[at]!,
-                  snapshots,
-                  "onlyAsks" in purpose || (state === "wrong" && examination?.order) ? "unknown" : state,
-                  group,
-                  result.equal && isComplete ? index : undefined,
-                );
+              const announce = (): void => {
+                if (this.#closed) return;
+                // Before the verdicts: the node that has asked may be the one that stops to heal.
+                done(result);
+                // Healing discards all replicas of a node, whose votes the repair of other shards needs.
+                for (const [at, { state }] of result.replicas.entries())
+                  this.#end(
+                    nodes[at]!,
+                    snapshots,
+                    "onlyAsks" in purpose || (state === "wrong" && examination?.order) ? "unknown" : state,
+                    group,
+                    result.equal && isComplete ? index : undefined,
+                  );
+              };
+              // A replica outside the view may differ only by writes that it is about to drop.
+              const isOutsider = (node: NodeId): boolean =>
+                !members.includes(node) &&
+                !readers.includes(node) &&
+                digested.get(node)?.digest !== undefined;
+              if (examination === null || (!result.equal && nodes.some(isOutsider))) return announce();
+              const wrong = nodes.filter((_, at) => result.replicas[at]!.state === "wrong");
+              recordFindings(this.#node, examination, result, wrong, (problem) => {
+                if (problem !== null) {
+                  examination.noteProblem(problem);
+                  this.#unrecorded.add(group);
+                }
+                announce();
+              });
             };
             if (examination === null) return conclude();
             const round = examination.round(this.#roundOf(replica, voters, snapshots, digested));

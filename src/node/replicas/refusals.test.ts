@@ -60,6 +60,7 @@ describe.each(PROTOCOLS)("%s", (replication) => {
     expect(statesOf(story.verify())).toEqual({ "u:l": "damaged" });
     expect(story.statusOf("n1").storage.problem).toContain('"u:l"');
     story.run("del u:l");
+    expect(statesOf(story.verify({}))).toEqual({ "u:l": "reopened" });
     story.expectClean();
   });
 

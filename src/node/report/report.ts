@@ -5,6 +5,7 @@ import { type GroupId, nodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { KeyCounts } from "../../data/engine/state/shard-state.ts";
 import type { NodeMetrics, MeasuredLegs } from "../api.ts";
+import { describeDamagedKeys } from "../catalog/damaged-keys.ts";
 import { PlacementReport } from "../catalog/planner/describe.ts";
 import { isPlanned } from "../catalog/state.ts";
 import { wouldFoundAnew } from "../cluster/formation.ts";
@@ -150,7 +151,7 @@ export class Report {
     const { world, options } = this.#parts;
     const { identity, running, table } = this.#state;
     const trouble = this.storageTrouble();
-    const [doubt = this.#loss] = this.#doubts.values();
+    const [doubt = describeDamagedKeys(table.catalog, identity.node!) ?? this.#loss] = this.#doubts.values();
     const obstacle = this.obstacle();
     const { throttling, memoryLimitBytes = 0 } = options;
     const recentRestarts = options.recentRestarts?.() ?? 0;

@@ -16,7 +16,7 @@ import {
   databaseKeysOf,
   type DatabaseWatch,
 } from "../../data/engine/database-call.ts";
-import { failureReply } from "../../data/engine/failures.ts";
+import { failureReply, MAY_REACH_DAMAGE } from "../../data/engine/failures.ts";
 import { isAbsentVersion } from "../../data/engine/keys/keys.ts";
 import { amplifiesWrites, hasSmallReply, MAX_REPLY_BYTES } from "../../data/engine/limits/cost.ts";
 import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/engine/limits/meter.ts";
@@ -218,12 +218,16 @@ export class Requests extends Submitter {
     const metered = options.unmetered === true ? caller : this.meter.start(call.spec.access, caller);
     const unready = this.#refuse() ?? this.#refuseUnlessCurrent([{ group }]) ?? this.check(call);
     const closed = unready === null ? this.#state.table.closed?.reachedBy(group, call) : undefined;
-    const cutAt = closed?.cutAt;
+    const damage = unready === null ? this.#state.table.damageReachedBy(group, call) : undefined;
+    const [cutAt] = [closed?.cutAt, damage?.cutAt].filter((each) => each !== undefined).sort();
     const done: ReplyCallback =
       cutAt === undefined ? metered : (page, seen) => metered(pageBefore(cutAt, page), seen);
     const refusal =
       unready ??
-      (closed !== undefined && cutAt === undefined
+      (damage !== undefined && damage.cutAt === undefined
+        ? failureReply("damaged", MAY_REACH_DAMAGE)
+        : null) ??
+      (closed !== undefined && closed.cutAt === undefined
         ? failureReply("contended", closedKeysText(closed.keyspace))
         : null) ??
       refuseEnvelope(call.spec.access, options) ??

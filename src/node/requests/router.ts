@@ -220,6 +220,11 @@ export class Router {
       request.giveUp("contended", closed);
       return;
     }
+    const damage = this.#node.table().damaged.get(group)?.whyClosed(request.operation) ?? null;
+    if (damage !== null) {
+      request.giveUp("damaged", damage);
+      return;
+    }
     if (request.isNumbered && request.number === 0) {
       // The write may have been paused while its group was dropped, and the group's numbers were forgotten.
       if (this.#node.table().isDropped(group)) request.isNumbered = false;

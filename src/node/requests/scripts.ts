@@ -291,6 +291,7 @@ export class Scripts {
       maxKeyBytes: limits.maxKeyBytes,
       ...flags,
       hasClosedKeys: table.closed?.whyPartlyClosed(group) !== undefined,
+      damagedKeys: table.damaged.get(group)?.forScripts ?? [],
       ...(isKeyGroup && { isKeyGroup, shard: keyGroup, shards: KEY_GROUPS }),
     });
     this.#scopes.set(table, known.set(id, scope));

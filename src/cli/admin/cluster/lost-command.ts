@@ -61,7 +61,8 @@ export function defineLost(lost: Command, context: CliContext): void {
           silent.push(`${source.name} (${messageOf(error)})`);
         }
       }
-      if (files === 0 && flags.json !== true) context.stdout.write("# no lost writes are kept\n");
+      if (files === 0 && silent.length === 0 && flags.json !== true)
+        context.stdout.write("# no lost writes are kept\n");
       if (silent.length > 0)
         throw new CliError(
           `not everybody could be asked: ${silent.join(", ")}`,

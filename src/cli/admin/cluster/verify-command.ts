@@ -27,13 +27,15 @@ const MEANINGS: Record<KeyFinding["state"], string> = {
   differs: "the replicas hold different records",
   damaged: "its count and its elements disagree",
   undecided: "there is no majority; choose a node with --prefer",
+  closed: "it was found damaged earlier, and fails until a repair",
+  reopened: "an overwrite, a copy or an earlier repair had made its replicas equal, so check its value",
   repaired: "it is as on a majority of the replicas",
   preferred: "there was no intact majority, so check its value",
   recounted: "check its elements, since deleted ones may be back",
   removed: "it had no elements of its own; if it should exist, restore it from a backup",
 };
 
-const UNMENDED: readonly KeyFinding["state"][] = ["differs", "damaged", "undecided"];
+const UNMENDED: readonly KeyFinding["state"][] = ["differs", "damaged", "undecided", "closed"];
 
 function repairOf({ repair, prefer }: VerifyFlags, nodes: readonly string[]): RepairOrder | undefined {
   if (prefer === undefined) return repair === true ? {} : undefined;
@@ -157,7 +159,8 @@ async function compare(url: string, group: GroupId, repair?: RepairOrder): Promi
         replicas.some(({ detail }) => reasonOfAdminDetail(detail) === "leader-changed");
       const isLast = !isInterrupted || !mayRetry();
       for (const each of damage?.keys ?? [])
-        if (isLast || !UNMENDED.includes(each.state)) mended.set(each.key, each);
+        if (each.state === "reopened" ? !mended.has(each.key) : isLast || !UNMENDED.includes(each.state))
+          mended.set(each.key, each);
       if (isLast)
         return damage === undefined
           ? result

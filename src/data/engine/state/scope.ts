@@ -8,7 +8,7 @@ import { unitOf } from "../../../core/placement/spans.ts";
 import { Failure } from "../../../core/reply.ts";
 import { keepingLast } from "../arguments/last-result.ts";
 import type { Args, CommandCall, CommandSpec } from "../contract.ts";
-import { textOfKey } from "../failures.ts";
+import { closedAsDamaged, storedFailure, textOfKey } from "../failures.ts";
 import { NOT_HERE, type Ownership } from "./ownership.ts";
 
 /**
@@ -74,6 +74,8 @@ export interface Scope {
   readonly facts?: OutsideFacts;
   /** A restore has closed some keys of the shard. It counts only from cluster version 13 on. */
   readonly hasClosedKeys?: boolean;
+  /** The keys of the shard that are closed as damaged. Only from cluster version 13 on. */
+  readonly damagedKeys?: readonly string[];
 }
 
 /**
@@ -139,8 +141,9 @@ export function withFacts(
 }
 
 export function encodeScope(scope: Scope): Uint8Array {
-  const { keyspace, shard, shards, maxKeyBytes, others } = scope;
-  return binaryBytes([keyspace, shard, shards, maxKeyBytes, flagsOf(scope), ...others].join(":"));
+  const { keyspace, shard, shards, maxKeyBytes, others, damagedKeys = [] } = scope;
+  const flags = [flagsOf(scope), ...damagedKeys.map(encodeURIComponent)].join();
+  return binaryBytes([keyspace, shard, shards, maxKeyBytes, flags, ...others].join(":"));
 }
 
 const sharedScopeOf = keepingLast((bytes) => scopeOf(binaryString(bytes)));
@@ -153,17 +156,19 @@ export function decodeScope(bytes: Uint8Array, routingKey: Uint8Array): Scope {
 function scopeOf(text: string): Scope {
   const [line, facts = "", patterns] = text.split("\n");
   const words = line!.split(":");
+  const [flags, ...damaged] = words[4]!.split(",");
   return {
     keyspace: words[0]!,
     shard: Number(words[1]),
     shards: Number(words[2]),
     maxKeyBytes: Number(words[3]),
-    mayPublish: (Number(words[4]) & MAY_PUBLISH) !== 0,
-    isTransient: (Number(words[4]) & TRANSIENT) !== 0,
-    isRepeatable: (Number(words[4]) & REPEATABLE) !== 0,
-    listsChanges: (Number(words[4]) & LISTS_CHANGES) !== 0,
-    isKeyGroup: (Number(words[4]) & KEY_GROUP) !== 0,
-    hasClosedKeys: (Number(words[4]) & CLOSED_KEYS) !== 0,
+    mayPublish: (Number(flags) & MAY_PUBLISH) !== 0,
+    isTransient: (Number(flags) & TRANSIENT) !== 0,
+    isRepeatable: (Number(flags) & REPEATABLE) !== 0,
+    listsChanges: (Number(flags) & LISTS_CHANGES) !== 0,
+    isKeyGroup: (Number(flags) & KEY_GROUP) !== 0,
+    hasClosedKeys: (Number(flags) & CLOSED_KEYS) !== 0,
+    ...(damaged.length > 0 && { damagedKeys: damaged.map(decodeURIComponent) }),
     ...(patterns !== undefined && { publishesTo: JSON.parse(patterns) as string[] }),
     ...(facts !== "" && { facts: JSON.parse(facts) as OutsideFacts }),
     others: words.slice(5),
@@ -175,6 +180,7 @@ export function refuseKey(scope: Scope, key: string): Failure | null {
   const { keyspace, others, shard, shards, maxKeyBytes } = scope;
   if (key.length > maxKeyBytes)
     return new Failure(`ERR A key has ${key.length} bytes; the keyspace allows ${maxKeyBytes}.`);
+  if (scope.damagedKeys?.includes(key) === true) return storedFailure("damaged", closedAsDamaged(key));
   const isForeign = keyspace === "" ? isInAny(others, key) : !isIn(keyspace, key) && !isDatabase(keyspace);
   if (isForeign || scope.handedOver?.stateOfId(key) !== undefined)
     return nonLocal(key, `is not in the script's keyspace '${keyspace || "default"}'`);

@@ -26,6 +26,16 @@ export interface Round {
   readonly absent: readonly string[];
 }
 
+export interface Findings {
+  /** The keys that must not be served. */
+  readonly keys: readonly string[];
+  readonly isPartial: boolean;
+  /** A repair has seen all keys on all voters, so the others are sound. */
+  readonly isRepaired: boolean;
+  /** None of the keys is damaged on all replicas alike. */
+  readonly isConfinedToDifferences: boolean;
+}
+
 type State = KeyFinding["state"];
 
 const isLeft = (state: State): boolean => state === "undecided" || state === "damaged";
@@ -37,7 +47,12 @@ export class Examination {
   needsRound = false;
   /** The nodes whose replicas, in the last round, had refused writes or damaged copies of keys that differ. */
   unsound: readonly string[] = [];
+  /** The version of the catalog at the beginning. */
+  readonly since: number;
   readonly #node: NodeContext;
+  /** The keys that were closed at the beginning. */
+  readonly #closed: readonly string[];
+  #isOpened = false;
   readonly #group: GroupId;
   #rounds = 0;
   #misses = 0;
@@ -48,22 +63,52 @@ export class Examination {
   #left = new Map<Suspect, State>();
   #problems: string[] = [];
   #isInterrupted = false;
+  #isPartial = false;
+  /** It has run to its end, with all voters. */
+  #isWhole = false;
 
   constructor(node: NodeContext, group: GroupId, order: RepairOrder | null) {
     this.#node = node;
     this.#group = group;
     this.order = order;
+    this.since = node.table().catalog.version;
+    this.#closed = node.table().group(group)?.damaged?.keys ?? [];
+  }
+
+  get findings(): Findings {
+    const isRepaired = this.order !== null && this.#isWhole && !this.#isPartial;
+    // What a repair leaves miscounted on all replicas must be readable, since only a client can rebuild it.
+    const left = [...this.#left].flatMap(([suspect, state]) =>
+      isRepaired && state === "damaged" ? [] : suspect,
+    );
+    return {
+      keys: left.flatMap(({ key }) => key ?? []),
+      isPartial: this.#isPartial,
+      isRepaired,
+      isConfinedToDifferences: left.every(({ differs }) => differs),
+    };
+  }
+
+  /** The catalog has opened all keys that are not among the `findings`. */
+  noteOpened(): void {
+    this.#isOpened = true;
+  }
+
+  noteProblem(problem: string): void {
+    this.#problems.push(problem);
   }
 
   /** Undefined if there is nothing to tell, and no repair was asked for. */
   get damage(): Damage | undefined {
-    const states = new Map(this.#mended);
+    const earlier: State = this.#isOpened ? "reopened" : "closed";
+    const states = new Map([...this.#closed.map((key) => [key, earlier] as const), ...this.#mended]);
     const internal: State[] = [];
     for (const [{ key }, state] of this.#left)
       if (key === null) internal.push(state);
       else states.set(key, state);
     const keys = [...states.keys()].sort().map((key) => ({ key: escapedKey(key), state: states.get(key)! }));
-    const remains = this.#left.size + this.#problems.length > 0;
+    const remains =
+      this.#left.size + this.#problems.length > 0 || (this.#closed.length > 0 && !this.#isOpened);
     const notes = [
       ...this.#mendedTotals,
       ...(this.#mendedInternal > 0
@@ -85,21 +130,24 @@ export class Examination {
     const { participants, checks, digestsDiffer } = round;
     this.needsRound = false;
     this.#left.clear();
+    this.#isWhole = this.#isPartial = false;
     this.#problems = wrongTotalsOf(round);
     this.unsound = participants.members.map(({ name }) => name);
     const hasRefused = checks.map(({ refusals = [] }) => refusals.length > 0);
     try {
-      const { suspects, isComplete } = yield* findSuspects(participants, checks, digestsDiffer);
+      const { suspects, isComplete, differInMore } = yield* findSuspects(participants, checks, digestsDiffer);
       this.#left = new Map(suspects.map((suspect) => [suspect, suspect.differs ? "differs" : "damaged"]));
       this.unsound = this.unsound.filter(
         (_, at) => hasRefused[at]! || suspects.some(({ differs, damagedAt }) => differs && damagedAt.has(at)),
       );
+      this.#isPartial = differInMore;
       if (!isComplete) this.#problems.push("more keys may be affected than one run can list");
       if (this.order !== null && this.#rounds < MAX_ROUNDS) yield* this.#repair(round, this.order);
       const isDone = this.order !== null || suspects.length + this.#problems.length === 0;
       if (isDone && !digestsDiffer && round.absent.length === 0 && hasRefused.includes(true))
         yield* forgetRefusals(participants);
       this.#rounds++;
+      this.#isWhole = round.absent.length === 0;
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error;
       // The whole round, since the other replicas may have left the pause, and have given up their snapshots.

@@ -29,8 +29,14 @@ export class Harm extends Story {
   readonly names = this.cluster.hosts.map(({ name }) => name);
   #earlier = new Map<string, ReadonlyMap<string, string>>();
 
-  constructor(nodes = 3, replication: Replication = "raft", seed = 1, compareEvery = 0) {
-    super({ nodes, seed, defaultShards: 1, peerVersion: PEER_VERSION, integrity: { compareEvery } });
+  constructor(
+    nodes = 3,
+    replication: Replication = "raft",
+    seed = 1,
+    compareEvery = 0,
+    peerVersion = PEER_VERSION,
+  ) {
+    super({ nodes, seed, defaultShards: 1, peerVersion, integrity: { compareEvery } });
     this.createKeyspace({ name: "u", replication, replicas: nodes, shards: 1 });
     this.pass(2000);
     this.group = this.host("n1")

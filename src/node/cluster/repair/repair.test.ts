@@ -151,7 +151,7 @@ describe("replicas that all differ", () => {
       const repaired = story.verify({}, writers.write);
       expect(repaired).toMatchObject({ equal: true, damage: { remains: false } });
       expect(statesOf(repaired)).toEqual(all("repaired"));
-      expect(writers.expectNoLoss()).toBe(0);
+      writers.expectNoLoss();
       story.expectClean();
       expect(["get u:gone", "scard u:set", "lrange u:list 0 -1"].map((read) => story.do("n1", read))).toEqual(
         [null, 2, ["2"]],
@@ -162,6 +162,13 @@ describe("replicas that all differ", () => {
       expect(metas).toEqual([metas[0], metas[0], metas[0]]);
     },
   );
+
+  test("a repair refuses no write to keys that no comparison has closed", () => {
+    const story = allDiffer();
+    const writers = new Writers(story);
+    expect(statesOf(story.verify({}, writers.write))).toEqual(all("repaired"));
+    expect(writers.expectNoLoss()).toBe(0);
+  });
 
   test.each(seeds(extent({ gate: 3, soak: 120 })))(
     "a repair that a fault interrupts can be repeated, seed %i",

@@ -27,11 +27,18 @@ export class Suspect {
   }
 }
 
+interface Suspects {
+  readonly suspects: readonly Suspect[];
+  readonly isComplete: boolean;
+  /** More records differ than are listed. Otherwise an incomplete list has only left collections uncounted. */
+  readonly differInMore: boolean;
+}
+
 export function* findSuspects(
   participants: Participants,
   checks: readonly SelfCheck[],
   digestsDiffer: boolean,
-): BackgroundTask<{ readonly suspects: readonly Suspect[]; readonly isComplete: boolean }> {
+): BackgroundTask<Suspects> {
   const suspects = new Map<string | number, Suspect>();
   const suspectOf = (key: string | null, differs: boolean): Suspect => {
     const id = key ?? suspects.size;
@@ -52,6 +59,7 @@ export function* findSuspects(
       else suspectOf(keyOf(space, id, checks[0]!.epoch), true).paths.push(path);
       return suspects.size + owners.size < MAX_SUSPECTS;
     });
+  const differInMore = !isComplete;
   if (owners.size > 0 || checks.some(({ isBalanced }) => !isBalanced))
     for (const [at, answer] of (yield* participants.ask("collections", () => [...owners.keys()])).entries()) {
       isComplete &&= answer.isComplete;
@@ -67,5 +75,5 @@ export function* findSuspects(
     if (keys.size === 0) suspectOf(null, true).spaces.push(space);
     for (const suspect of keys) suspect.isShared ||= keys.size > 1;
   }
-  return { suspects: [...suspects.values()], isComplete };
+  return { suspects: [...suspects.values()], isComplete, differInMore };
 }

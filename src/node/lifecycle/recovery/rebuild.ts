@@ -137,6 +137,8 @@ function successorOf(
     settled: only,
     ...(group.view && { view: { ...firstView(only, undefined), replicas: 1 } }),
     ...(group.acceptors && { acceptors: firstAcceptors(only) }),
+    // The survivor may have had the wrong replica, so its new id must not open the keys.
+    ...(group.damaged && { damaged: { ...group.damaged, wrong: undefined } }),
   });
   const replaced = {
     cluster: survivors[0]!.identity.cluster,

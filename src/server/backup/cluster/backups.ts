@@ -10,6 +10,7 @@ import { type NodeId, nodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import { contextOfMeta } from "../../../data/merging/meta.ts";
 import { openHandovers } from "../../../node/catalog/handovers.ts";
+import { hasDamagedKeys } from "../../../node/catalog/damaged-keys.ts";
 import { incompleteAmong, wasRestoring } from "../../../node/catalog/restoring.ts";
 import { type Catalog, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { BackupCommand } from "../../../node/catalog/backups.ts";
@@ -280,7 +281,15 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
       if (isExternal(keyspace))
         throw new BackupError(`the data of ${name} is in ${keyspace.replication}`, "Back it up there.");
     }
-    return all.filter(({ name }) => names.length === 0 || names.includes(name));
+    const chosen = all.filter(({ name }) => names.length === 0 || names.includes(name));
+    // A backup copies one replica, and a restore would make its version of a key the only one.
+    const damaged = chosen.find(({ name }) => hasDamagedKeys(accessOf(this.#holder.node).catalog, name));
+    if (damaged !== undefined)
+      throw new BackupError(
+        `${damaged.name} has keys that are closed as damaged`,
+        "Run `kvorum verify --repair`, and then take the backup.",
+      );
+    return chosen;
   }
 
   /** Without a snapshot, the keys are read after the notes of the cut are fixed. */
