@@ -1,9 +1,8 @@
 /** `kvorum quarantine`: requests that are refused because they have harmed a process. */
 import type { Command } from "commander";
 import { FINGERPRINT } from "../../../api/quarantine.ts";
-import { NO_QUARANTINE } from "../../../node/replicas/quarantine/describe.ts";
 import type { CliContext } from "../../shared/context.ts";
-import { usage } from "../../shared/failure.ts";
+import { CliError, usage } from "../../shared/failure.ts";
 import { addHelp, type ReportFlags, URL_OPTION } from "../../shared/help.ts";
 import { administer, nodeUrls, reachNode } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
@@ -28,7 +27,12 @@ export function defineQuarantine(quarantine: Command, context: CliContext): void
     .option("--json", "print JSON")
     .action(async (flags: ReportFlags) => {
       const { status } = await reachNode(nodeUrls(flags.url, context.env));
-      const info = status.quarantine ?? NO_QUARANTINE;
+      const info = status.quarantine;
+      if (info === undefined)
+        throw new CliError(
+          `${status.name} has not started yet, and cannot tell what is quarantined`,
+          "Ask another node with --url, or try again.",
+        );
       const text = flags.json === true ? jsonText(info) : quarantineText(info, context.style);
       context.stdout.write(text || "nothing is quarantined\n");
     });

@@ -125,3 +125,17 @@ test("--prefer is refused without --repair, and for an unknown node", async () =
   expect((await verify([], "--repair", "--prefer", "n9")).err).toContain('there is no node "n9"');
   expect(node.adminRequests).toEqual([]);
 });
+
+test("a catalog that was not compared on all nodes fails the command", async () => {
+  vi.spyOn(node, "admin").mockImplementation((request, done) => {
+    const { group } = request as Extract<typeof request, { type: "verify" }>;
+    done({ ok: true, detail: "", verification: { group, equal: group !== 0, replicas: [] } });
+  });
+  expect(await verify([])).toMatchObject({ code: 1, err: expect.stringContaining("when all nodes are up") });
+});
+
+test("a node that has not started does not say that nothing is quarantined", async () => {
+  const { run, out } = fakeProcess();
+  const code = await run("quarantine", "--url", `http://127.0.0.1:${server.address.port}`);
+  expect([node.status().quarantine, code, out()]).toEqual([undefined, 1, ""]);
+});

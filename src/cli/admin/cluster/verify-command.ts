@@ -115,9 +115,10 @@ export function defineVerify(verify: Command, context: CliContext): void {
       const isCatalogWrong =
         catalog?.replicas.some(({ state }) => state === "wrong" || state === "differs") === true;
       const section = '"Repairing keys" in docs/operating/damage.md';
+      needsRepair ||= damaged.length > 0 && unequal.length === 0;
       const advice =
         repair === undefined ? `Run \`kvorum verify --repair\`: see ${section}.` : `See ${section}.`;
-      if (unequal.length === 0 && !isCatalogWrong) {
+      if (unequal.length === 0 && catalog?.equal !== false) {
         if (damaged.length === 0) return;
         throw new CliError(
           `${plural(damaged.length, "shard")} of ${shards.length} cannot be said to be intact: ${damaged.join(", ")}`,
@@ -126,7 +127,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
       }
       throw new CliError(
         unequal.length === 0
-          ? "the replicas of the catalog differ"
+          ? "the catalog cannot be said to be equal on all nodes"
           : `${plural(unequal.length, "shard")} of ${shards.length} cannot be said to be equal on all replicas: ${unequal.join(", ")}`,
         needsRepair
           ? advice
