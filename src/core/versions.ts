@@ -192,4 +192,6 @@ export const SINCE = {
   sequencedChannels: 13,
   /** The catalog closes the keys that a comparison has found damaged, and the scope of a script lists them. */
   closedDamage: 13,
+  /** `quarantine-forget`. */
+  forgottenCases: 13,
 } as const;

@@ -173,6 +173,7 @@ function decide(catalog: Catalog, command: CatalogCommand): Outcome | CatalogCha
     case "quarantine-applied":
     case "quarantine-release":
     case "quarantine-skip":
+    case "quarantine-forget":
       return changeQuarantine(catalog, command);
     case "backup-finished":
     case "backup-failed":

@@ -5,6 +5,7 @@
  * group's leader bootstraps a new cluster, carries out the planner's moves (rebalancer.ts), and forgets nodes
  * that have left.
  */
+import { SINCE } from "../../core/versions.ts";
 import { untilNextPeriod } from "../../core/algorithms/periods.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { majorityOf } from "../../core/replication/in-sync.ts";
@@ -110,6 +111,7 @@ export class Controller {
     this.#leaderships.begin();
     this.#rebalancer.reconcile();
     if (!this.#node.isBelowFloor()) this.#splitter.tick();
+    this.#forgetEndedCase(catalog);
     for (const replica of this.#due(catalog)) {
       if (replica.membersBy === "acceptors") {
         this.#reportNumber(replica.group, replica.commandNumber);
@@ -333,6 +335,13 @@ export class Controller {
     const group = this.#node.table().group(id);
     const report = group === undefined ? null : dueReport(group, commandNumber);
     if (report !== null) this.#proposeOnce(report);
+  }
+
+  #forgetEndedCase({ quarantine }: Catalog): void {
+    const node = this.#node;
+    if (!node.leadsSystemGroup() || node.table().clusterVersion < SINCE.forgottenCases) return;
+    const ended = quarantine?.cases.find(({ until }) => until <= node.clock.wall());
+    if (ended !== undefined) this.#proposeOnce({ type: "quarantine-forget", until: ended.until });
   }
 
   #proposeOnce(command: CatalogCommand): void {

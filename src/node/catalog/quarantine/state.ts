@@ -14,7 +14,7 @@
  */
 import type { Case, Finding, Fingerprint, QuarantineOrder } from "../../../api/quarantine.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
-import type { LogIndex } from "../../../core/replication/machine.ts";
+import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import { release, withFinding } from "./cases.ts";
 
 /** What quarantine reads of the catalog, which stores the state. */
@@ -88,7 +88,11 @@ export type QuarantineReport =
   /** A replica has applied it. */
   | { readonly type: "quarantine-applied"; readonly write: LoggedWrite };
 
-export type QuarantineCommand = QuarantineReport | QuarantineOrder;
+export type QuarantineCommand =
+  | QuarantineReport
+  | QuarantineOrder
+  /** Removes the cases that have ended by this wall-clock time, since each names a key. */
+  | { readonly type: "quarantine-forget"; readonly until: Millis };
 
 export const holdOf = ({ holds }: QuarantineState, write: LoggedWrite): Hold | undefined =>
   holds.find(
@@ -184,6 +188,10 @@ type Outcome =
 
 export function changeQuarantineState(catalog: CatalogView, command: QuarantineCommand): Outcome {
   const state = catalog.quarantine ?? EMPTY_QUARANTINE;
+  if (command.type === "quarantine-forget") {
+    const cases = state.cases.filter(({ until }) => until > command.until);
+    return { state: cases.length === state.cases.length ? state : { ...state, cases }, detail: "forgotten" };
+  }
   if (command.type !== "quarantine-release" && command.type !== "quarantine-skip")
     return { state: withReport(catalog, state, command), detail: "noted" };
   const { fingerprint } = command;

@@ -357,3 +357,14 @@ test.each(seeds(extent({ gate: 1, soak: 6 })))(
     expect(outbreak.differences()).toEqual([]);
   },
 );
+
+test("the catalog forgets a case, and so its key, once it has ended", () => {
+  const outbreak = new Outbreak("throw", {}, { quarantine: { releaseAfter: 20_000 } });
+  const { story, entryNode } = outbreak;
+  const catalog = (): string => JSON.stringify(story.host(entryNode).node!.running!.context.table().catalog);
+  story.ask(entryNode, "get k:killer");
+  story.pass(15_000);
+  expect(catalog()).toContain("k:killer");
+  story.pass(30_000);
+  expect(catalog()).not.toContain("k:killer");
+});
