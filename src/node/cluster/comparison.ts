@@ -332,11 +332,10 @@ export class Comparisons {
                   );
               };
               // A replica outside the view may differ only by writes that it is about to drop.
-              const isOutsider = (node: NodeId): boolean =>
-                !members.includes(node) &&
-                !readers.includes(node) &&
-                digested.get(node)?.digest !== undefined;
-              if (examination === null || (!result.equal && nodes.some(isOutsider))) return announce();
+              const digestsOf = (some: readonly NodeId[]): number =>
+                new Set(some.flatMap((node) => digested.get(node)?.digest ?? [])).size;
+              const isOnlyOutside = digestsOf(nodes) > 1 && digestsOf([...members, ...readers]) <= 1;
+              if (examination === null || isOnlyOutside) return announce();
               const wrong = nodes.filter((_, at) => result.replicas[at]!.state === "wrong");
               recordFindings(this.#node, examination, result, wrong, (problem) => {
                 if (problem !== null) {
@@ -630,6 +629,8 @@ export class Comparisons {
       if (group === SYSTEM_GROUP || held === undefined) this.#onWrong(replica, problem);
       else this.#healUnlessNeeded(replica, problem);
     } else if (verdict === "differs") {
+      // The leader may fail before it has closed the keys.
+      if (replica?.kind === "ordered" && !replica.isLeader) this.#urgent.add(group);
       this.#findings.onDoubt(
         group,
         `${title}: its replicas differ, and there is no majority to say which is right. ` +

@@ -1,5 +1,5 @@
 /** Keys that a comparison has found damaged are closed until a repair, in virtual time. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import type { Replication } from "../../../core/replication/replications.ts";
@@ -11,6 +11,7 @@ import type { CatalogCommand } from "../../catalog/command-types.ts";
 import { applyCatalogCommand } from "../../catalog/commands.ts";
 import { bounded } from "../../catalog/damaged-keys.ts";
 import type { Catalog, DamagedKeys } from "../../catalog/state.ts";
+import { Comparisons } from "../comparison.ts";
 import { element, Harm, header, statesOf } from "./harm.testkit.ts";
 
 const PROTOCOLS = ["raft", "primary", "chain", "active"] as const;
@@ -85,6 +86,27 @@ test.each(PROTOCOLS)(
     story.expectClean();
   },
 );
+
+test("the next leader closes the keys at once if the first one fails after its finding", () => {
+  const story = erased();
+  story.admin("n1", { type: "setting-change", name: "integrity.compareEvery", value: 20_000 });
+  const leader = story.leaderOf("u:a");
+  const other = story.othersThan(leader)[0]!;
+  const { verify } = Comparisons.prototype;
+  const comparing = vi.spyOn(Comparisons.prototype, "verify").mockImplementation(function (
+    this: Comparisons,
+    ...call
+  ) {
+    if ("share" in call[2]) verify.apply(this, call);
+  });
+  onTestFinished(() => comparing.mockRestore());
+  story.until("the finding", () => other.node!.status().storage.problem !== null, 60_000);
+  story.pass(100);
+  comparing.mockRestore();
+  leader.crash();
+  story.pass(8000);
+  expect(story.do(other.name, "get u:e1")).toEqual(CLOSED);
+});
 
 describe("a closed key", () => {
   function closed(): Harm {

@@ -182,7 +182,7 @@ test("a lost table is damage, for reads and for the removal of the others", () =
   const { node } = story;
   expect(() => story.wrong()).toThrow(CORRUPT);
   node.restart();
-  compress(story, [put(TABLE_KEY.with(-1, 8), TABLE)]);
+  compress(story, [put(TABLE_KEY.with(TABLE_KEY.length - 1, 8), TABLE)]);
   resume(story);
   node.clock.run(10_000);
   expect([node.failure, entriesIn(story, SYMBOL_TABLES_RANGE).length]).toEqual([CORRUPT, 1]);
