@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { passing } from "../../../client/cluster.testkit.ts";
+import { Harm, header } from "../../../node/cluster/repair/harm.testkit.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 import { Backups } from "./backups.ts";
 import { Holder } from "./holder.ts";
@@ -24,4 +25,15 @@ test("a restart leaves the last failure, until the next backup", async () => {
   const good = { keyspaces: [], time: host.node!.wall(), tested: false, follows: false, interval: null };
   await passing(story.cluster, backups().finished(good));
   expect(reasons()).toEqual([]);
+});
+
+test("no backup is taken of a keyspace whose keys are closed as damaged", async () => {
+  const story = new Harm(2);
+  story.run("set u:a old");
+  story.remember();
+  story.run("set u:a new");
+  story.revert("n1", header("u:a"));
+  story.verify();
+  const cut = new Backups(new Holder(story.host("n1").node!)).cut({ keyspaces: [], attempt: 0 });
+  await expect(passing(story.cluster, cut)).rejects.toThrow("u has keys that are closed as damaged");
 });
