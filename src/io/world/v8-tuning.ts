@@ -1,6 +1,6 @@
 /** V8's compiler and young generation, tuned for a node. Versions of Node that were not measured keep their defaults. */
-import { availableParallelism } from "node:os";
 import { setFlagsFromString } from "node:v8";
+import { usableCores } from "./platform/control-groups.ts";
 
 /** Whether a node runs only commands and small scripts, or also large scripts. */
 type Workload = "commands" | "scripts";
@@ -75,6 +75,6 @@ export function v8FlagsFor(
 
 /** Only for a process that is a dedicated node. */
 export function tuneV8(workload: Workload): void {
-  for (const flag of v8FlagsFor(process.versions.node, availableParallelism(), workload, process.execArgv))
+  for (const flag of v8FlagsFor(process.versions.node, usableCores(), workload, process.execArgv))
     setFlagsFromString(flag);
 }

@@ -3,6 +3,7 @@
  * each limit that the user has not set becomes a share of the available memory.
  */
 import { totalmem } from "node:os";
+import { systemMemory } from "../../io/world/process-memory.ts";
 import { MIB } from "./kinds.ts";
 import type { ServerOptions } from "./schema.ts";
 
@@ -49,10 +50,9 @@ const SHARES: readonly Share[] = [
   },
 ];
 
-/** The memory limit of the process' control group, as in a container; 0: it has none. */
+/** The tightest memory limit of the process's control groups, as in a container; 0: it has none. */
 export function containerMemory(): number {
-  // Without a limit, Node answers undefined, 0 or 2^64, depending on its version.
-  const bytes = process.constrainedMemory() || 0;
+  const bytes = systemMemory();
   return bytes < totalmem() ? bytes : 0;
 }
 

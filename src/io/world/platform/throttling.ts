@@ -1,7 +1,7 @@
 /** Measures how often the CPU limit of a Linux control group, such as a container's, stops this process. */
-import { readFileSync } from "node:fs";
 import { join } from "node:path/posix";
 import { inPeriods } from "../in-periods.ts";
+import { groupFolders, type ReadFile, readOrEmpty } from "./control-groups.ts";
 
 const SAMPLE_MS = 5000;
 const SAMPLES = 6;
@@ -14,26 +14,10 @@ interface Periods {
   readonly throttled: number;
 }
 
-type ReadFile = (path: string) => string;
-
-function readOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch {
-    // Other systems have no such files, and a container sees only some of them.
-    return "";
-  }
-}
-
 /** By folder, for the process's group and those above it, since each can have a limit. */
 function readPeriods(read: ReadFile): Map<string, Periods> {
-  const groups = read("/proc/self/cgroup");
-  const version1 = /^\d+:((?:\w+,)*cpu(?:,\w+)*):(.*)$/m.exec(groups);
-  const [, mount, path] = version1 ?? /^0:():(.*)$/m.exec(groups) ?? [];
   const found = new Map<string, Periods>();
-  let folder = `/sys/fs/cgroup/${mount}`;
-  for (const name of path?.split("/") ?? []) {
-    folder = join(folder, name);
+  for (const folder of groupFolders("cpu", read)) {
     const [, all, throttled] =
       /^nr_periods (\d+)\nnr_throttled (\d+)$/m.exec(read(join(folder, "cpu.stat"))) ?? [];
     if (all !== undefined) found.set(folder, { all: Number(all), throttled: Number(throttled) });

@@ -1,7 +1,8 @@
 /** `kvorum doctor --report`: gathers what it can, and notes what it could not. */
 import { writeFileSync } from "node:fs";
-import { availableParallelism, totalmem } from "node:os";
 import { diagnose } from "../../../../node/report/diagnosis.ts";
+import { usableCores } from "../../../../io/world/platform/control-groups.ts";
+import { systemMemory } from "../../../../io/world/process-memory.ts";
 import type { CliContext } from "../../../shared/context.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../../../shared/failure.ts";
 import { clusterView } from "../../../shared/remote/cluster-status.ts";
@@ -45,8 +46,8 @@ export async function writeReport(
       runtime,
       platform,
       arch,
-      cores: availableParallelism(),
-      memoryBytes: totalmem(),
+      cores: usableCores(),
+      memoryBytes: systemMemory(),
     },
     cluster: urls && (await ofCluster(urls, context).catch(missing("the cluster", context))),
     directories: directories.map(allowedDirectory),
