@@ -17,9 +17,6 @@ replicas: 3
 # After a change of the image, you can go back until you run `kvorum upgrade finish`.
 holdUpgrade: false
 
-# While most nodes have full disks, they stay in the Service, so that clients can read and delete.
-readyDespiteFullDisks: false
-
 # An existing Secret with admin.password, and with node.crt, node.key and ca.crt unless `tls` is set.
 # Default: the name of the objects.
 secret: ""

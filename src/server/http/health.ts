@@ -14,7 +14,6 @@ interface ReadyQuery {
   readonly keyspace?: string;
   readonly caughtUp?: string;
   readonly fast?: string;
-  readonly despiteFullDisks?: string;
 }
 
 interface Health {
@@ -43,7 +42,7 @@ export function serveHealth(app: FastifyInstance, node: KvorumNode, fatalError: 
   });
   const catchUp = new CatchUpTracker(node);
   app.get<{ Querystring: ReadyQuery }>("/health/ready", async ({ query }, reply) => {
-    const status = query.despiteFullDisks === "true" ? despiteFullDisks(node) : node.status();
+    const status = despiteFullDisks(node);
     const reason = query.caughtUp === "true" ? await catchUp.waitsFor(status) : null;
     const health: Health =
       reason !== null && status.ready
@@ -54,7 +53,7 @@ export function serveHealth(app: FastifyInstance, node: KvorumNode, fatalError: 
     return reply.code(health.ready ? 200 : 503).send(health);
   });
   app.get("/health", async (_request, reply) => {
-    const health = healthOf(node.status());
+    const health = healthOf(despiteFullDisks(node));
     return reply.code(health.ready ? 200 : 503).send({ live: fatalError() === null, ...health });
   });
 }

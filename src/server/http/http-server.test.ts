@@ -119,12 +119,12 @@ describe("health", () => {
   }
 
   it("passes the chart's probe on a full disk only while most disks are full", async () => {
-    const probe = "caughtUp=true&despiteFullDisks=true";
+    const probe = "caughtUp=true";
     expect(await problemAt(probe, [1, 2, 3])).toBeUndefined();
     expect(await problemAt(probe, [1, 2])).toBeUndefined();
     expect(await problemAt(probe, [1])).toBe("disk-full");
     expect(await problemAt(probe, [1, 2, 3], { isCutOff: () => true })).toBe("disk-full");
-    expect(await problemAt("caughtUp=true", [1, 2, 3])).toBe("disk-full");
+    expect(await problemAt("", [1, 2, 3])).toBeUndefined();
   });
 
   it("fails at a node that gives way only on request, and while a faster one has room", async () => {
@@ -242,6 +242,8 @@ describe("/v1", () => {
     expect((await raw(port, "GET", "/v1/status", { host: "kv.example" })).status).toBe(200);
     expect((await raw(port, "GET", "/v1/status", { host: "kv.example", via: "1.1 proxy" })).status).toBe(401);
     expect((await raw(port, "GET", "/health/ready", { host: "kvorum-1.internal" })).status).toBe(200);
+    expect((await raw(port, "GET", "/metrics", { host: "kvorum-1.internal" })).status).toBe(403);
+    expect((await raw(port, "GET", "/metrics", { host: "kv.example" })).status).toBe(200);
   });
 
   it.each([

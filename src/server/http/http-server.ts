@@ -124,8 +124,8 @@ export function buildApp(
     for (const each of [method].flat()) onRoute(each, url);
   });
   if (options.budget !== undefined) boundConnections(app, options.budget);
-  guardAccess(app, options);
   const security = options.security ?? new Security({ node, log });
+  guardAccess(app, options, () => security.loginRequired && options.openMetrics !== true);
   const { console = DEFAULT_CONSOLE, tickets = new Tickets() } = options;
   app.addHook("onReady", async () => shareTickets(tickets, node));
   const sessions = new ConsoleSessions(tickets, console.mode);

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { type IncomingMessage, request, type RequestListener, type ServerResponse } from "node:http";
+import { get, type IncomingMessage, request, type RequestListener, type ServerResponse } from "node:http";
 import { createServer as createSecureServer, get as getSecurely } from "node:https";
 import type { Writable } from "node:stream";
 import { buffer, json, text } from "node:stream/consumers";
@@ -318,6 +318,15 @@ test("silent servers and clients time out, and connections are limited", async (
   await expect.poll(() => small.metric("connections")).toBe(1);
   expect(statuses(await small.raw(""))).toEqual([503]);
   first.destroy();
+});
+
+test("a web page cannot read the metrics on loopback under a name of its own", async () => {
+  const { front } = await pair((_, response) => void response.end());
+  const statusAs = (host: string) =>
+    new Promise((done) =>
+      get(`${front.admin}/metrics`, { headers: { host } }, (reply) => done(reply.resume().statusCode)),
+    );
+  expect([await statusAs("page.example"), await statusAs("localhost")]).toEqual([403, 200]);
 });
 
 test("a shutdown lets running requests finish", async () => {

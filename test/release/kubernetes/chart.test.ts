@@ -70,9 +70,9 @@ describe.skipIf(lacks("helm"))("the chart", () => {
     expect(helm("lint", "--strict", CHART, ...EVERYTHING)).toContain("0 chart(s) failed");
   });
 
-  test("keeps full nodes in the Service only if asked to, since another node may still take writes", () => {
+  test("has one probe, also with the stored values of 1.4.0", () => {
     expect(render()).toContain('"/health/ready?caughtUp=true"');
-    expect(render("--set=readyDespiteFullDisks=true")).toContain("caughtUp=true&despiteFullDisks=true");
+    expect(render("--set=readyDespiteFullDisks=false")).toBe(render());
   });
 
   test("replaces no pod when only replicas changes", () => {

@@ -115,7 +115,7 @@ spec:
             failureThreshold: 30
             terminationGracePeriodSeconds: 60
           readinessProbe:
-            httpGet: { path: "/health/ready?caughtUp=true{{ if .Values.readyDespiteFullDisks }}&despiteFullDisks=true{{ end }}", port: https, scheme: HTTPS }
+            httpGet: { path: "/health/ready?caughtUp=true", port: https, scheme: HTTPS }
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3

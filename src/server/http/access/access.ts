@@ -1,5 +1,5 @@
 /**
- * Host and origin checks for /v1 (`guard.ts` explains why). Cross-origin pages are rejected unless listed in
+ * Host and origin checks for /v1 and /metrics (`guard.ts` explains why). Cross-origin pages are rejected unless listed in
  * `corsOrigins`; those may access keyspace data, but never administration.
  */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
@@ -42,15 +42,21 @@ export function guardOf(options: AccessOptions): Guard {
   };
 }
 
-export function guardAccess(app: FastifyInstance, options: AccessOptions): void {
+/** `metricsNeedLogin`: no page can read them then, so scrapers may use any host name. */
+export function guardAccess(
+  app: FastifyInstance,
+  options: AccessOptions,
+  metricsNeedLogin: () => boolean = () => false,
+): void {
   const guard = guardOf(options);
   const invites = options.corsOrigins.length > 0;
   app.addHook("onRequest", async (request, reply) => {
-    // Probes and scrapers may use any host name: what they read is not secret and changes nothing. That
+    // Probes may use any host name: what they read is not secret and changes nothing. That
     // excludes pages for browsers. Match the route, not the path: `/%761/admin` and `http://host/v1/admin`
     // also lead to /v1/admin.
     const route = request.routeOptions.url;
-    if (route !== undefined && route !== "/" && !route.startsWith("/v1")) return undefined;
+    const isGuarded = route === undefined || route === "/" || route.startsWith("/v1");
+    if (route === "/metrics" ? metricsNeedLogin() : !isGuarded) return undefined;
     const { host, origin } = request.headers;
     if (!guard.knowsHost(host))
       return sendError(

@@ -233,6 +233,9 @@ describe("with a login", () => {
   test("an administrator may use every route", async () => {
     expect(await status("GET", "/v1/status", ROOT)).toBe(200);
     expect(await status("GET", "/metrics", ROOT)).toBe(200);
+    const byName = { path: "/metrics", headers: { host: "scraped.example", authorization: ROOT } };
+    const [scraped] = await once(httpRequest({ host: "127.0.0.1", port, ...byName }).end(), "response");
+    expect((scraped as IncomingMessage).resume().statusCode).toBe(200);
     expect(await status("PUT", "/v1/keyspaces/default/keys/x", ROOT, "1")).toBeLessThan(300);
     expect(await status("GET", "/v1/keyspaces/default/keys/x", ROOT)).toBe(200);
     expect(await status("POST", "/v1/admin", ROOT, { type: "keyspace-drop", name: "default" })).toBe(200);

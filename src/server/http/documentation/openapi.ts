@@ -265,10 +265,6 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
       caughtUp: z.enum(["true", "false"]).optional().meta({
         description: "Also 503 until its replicas have caught up after an absence.",
       }),
-      despiteFullDisks: z
-        .enum(["true", "false"])
-        .optional()
-        .meta({ description: "Ignores a full disk while most nodes have one." }),
       fast: z
         .enum(["true", "false"])
         .optional()
