@@ -70,7 +70,7 @@ soakTest("two of three nodes are lost, return after the recovery, are fenced, an
   const report = await kvorum(preview!);
   expect(report.text).toContain("Left: n1. Lost: n2 and n3.");
   const word = /replace-\w+/;
-  expect(await kvorum(recover!.replace(word, `${word.exec(report.text)![0]} --fence`))).toMatchObject({
+  expect(await kvorum(recover!.replace(word, word.exec(report.text)![0]))).toMatchObject({
     code: 0,
   });
   n1.start();

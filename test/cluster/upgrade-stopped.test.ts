@@ -163,7 +163,14 @@ for (const version of BELOW_FLOOR)
     await preview.run("recover", nodes[0].directory, "--in-place");
     const [word] = /replace-\w+/.exec(preview.out() + preview.err())!;
     const recovery = fakeProcess();
-    const code = await recovery.run("recover", nodes[0].directory, "--in-place", "--confirm", word);
+    const code = await recovery.run(
+      "recover",
+      nodes[0].directory,
+      "--in-place",
+      "--fence",
+      "--confirm",
+      word,
+    );
     expect(code, `${recovery.out()}${recovery.err()}`).toBe(0);
     start(MAIN, nodes[0]);
     await cluster.untilReady();

@@ -258,7 +258,11 @@ test("recover overwrites an unfinished attempt, keeps data and users, and only f
 
   const { word } = await recover("--into", into);
   expect(fingerprint(old)).toEqual(before);
-  const first = await recover("--into", into, "--confirm", word);
+  const confirm = ["recover", old, "--assume-down=n1", "--into", join(root, "trial"), "--confirm", word];
+  expect(await kvorum(...confirm)).toMatchObject({ code: 2, err: expect.stringContaining("needs --fence") });
+  expect(await kvorum(...confirm, "--rehearsal")).toMatchObject({ code: 0 });
+  expect(fingerprint(old)).toEqual(before);
+  const first = await recover("--into", into, "--fence", "--confirm", word);
   expect(fingerprint(old).filter((line) => !line.startsWith("fenced.json "))).toEqual(before);
   expect(await kvorum(...serve(old))).toMatchObject({
     code: 1,
@@ -272,7 +276,7 @@ test("recover overwrites an unfinished attempt, keeps data and users, and only f
     ).toContain(LARGE);
   });
 
-  const second = await recover("--into", join(old, "new"), "--scratch", old, "--confirm", word);
+  const second = await recover("--into", join(old, "new"), "--scratch", old, "--fence", "--confirm", word);
   expect(second.recovered.floor).toBeGreaterThan(first.recovered.floor + 1e9);
 });
 
@@ -288,7 +292,7 @@ test("recover --in-place is finished by the same command after a failure at any 
   if (process.geteuid?.() === 0) chownSync(join(directory, "identity.json"), 1234, 1234);
   const [{ uid }, { ino }] = [statSync(join(directory, "identity.json")), statSync(directory)];
   const recover = (...args: string[]) =>
-    kvorum("recover", directory, "--in-place", "--assume-down=n1", ...args);
+    kvorum("recover", directory, "--in-place", "--fence", "--assume-down=n1", ...args);
   const [word] = /replace-\w+/.exec((await recover()).out)!;
 
   for (const target of ["log", "state", "identity.json", "recovered.json"]) {

@@ -40,6 +40,7 @@ interface RecoverFlags {
   readonly name?: string;
   readonly assumeDown?: readonly string[];
   readonly fence?: true;
+  readonly rehearsal?: true;
   readonly skipDamaged?: true;
   readonly scratch?: string;
   readonly json?: true;
@@ -56,13 +57,16 @@ export function defineRecover(recover: Command, context: CliContext): void {
     )
     .option("--name <name>", "of the new node (default: that of the first directory)", nodeName)
     .option("--assume-down <nodes>", "old nodes at whose addresses something else listens now", wordList)
-    .option("--fence", "stop every old node that returns, even a majority; never in a rehearsal")
+    .option("--fence", "a real recovery: stop every old node that returns, even a majority")
+    .option("--rehearsal", "or a trial on a copy: leave the old cluster running")
     .option("--skip-damaged", "go on without directories that are damaged")
     .option(...SCRATCH_OPTION)
     .option("--json", "print JSON, with every shard and transaction")
     .action(async (paths: string[], flags: RecoverFlags) => {
       if (flags.into !== undefined && flags.inPlace === true)
         throw usage("--into and --in-place name two places for one node", "Give one of the two.");
+      if (flags.fence === true && flags.rehearsal === true)
+        throw usage("--fence would stop the cluster that --rehearsal leaves running", "Give one of the two.");
       if (flags.into !== undefined) refuseUsed(flags.into);
       else if (flags.confirm !== undefined && flags.inPlace !== true)
         throw usage(
@@ -78,8 +82,9 @@ export function defineRecover(recover: Command, context: CliContext): void {
     recover,
     [
       ["kvorum recover /var/lib/kvorum", "show what is left, and what would be lost"],
-      ["kvorum recover /var/lib/kvorum --in-place --confirm WORD", "make it a new cluster"],
-      ["kvorum recover n1 n4 --into new --confirm WORD", "make a new cluster of the best of both"],
+      ["kvorum recover /var/lib/kvorum --in-place --fence --confirm WORD", "make it a new cluster"],
+      ["kvorum recover n1 n4 --into new --fence --confirm WORD", "make a new cluster of the best of both"],
+      ["kvorum recover copy --in-place --rehearsal --confirm WORD", "practise beside production"],
     ],
     [
       "The last resort: acknowledged writes may be lost. If the nodes can be brought back, do that instead.",
@@ -150,6 +155,13 @@ async function run(
       `--confirm: "${flags.confirm}" is not the word for these directories`,
       "Run it without --confirm: the report ends with the word.",
     );
+  // Neither is a safe default: one lets two clusters serve, and the other lets a rehearsal stop production.
+  const hasPurpose = (flags.fence ?? flags.rehearsal) !== undefined;
+  if (flags.confirm !== undefined && !hasPurpose)
+    throw usage(
+      "--confirm needs --fence or --rehearsal",
+      "In a real recovery, add --fence, which stops old nodes that return. To practise on a copy, add --rehearsal.",
+    );
   await refuseWhileRunning(catalog, flags.assumeDown ?? []);
 
   const examination = await during("applying the logs", context, (onShard) =>
@@ -194,7 +206,8 @@ async function run(
   else
     stdout.write(
       `Nothing was changed. To accept this, add: ` +
-        `${(flags.into ?? flags.inPlace) === undefined ? "--in-place (or --into NEW_DIRECTORY) " : ""}--confirm ${word}\n`,
+        `${(flags.into ?? flags.inPlace) === undefined ? "--in-place (or --into NEW_DIRECTORY) " : ""}` +
+        `${hasPurpose ? "" : "--fence (or --rehearsal) "}--confirm ${word}\n`,
     );
 }
 
@@ -262,6 +275,7 @@ async function replace(
       await keepOwner(directory, [FENCE_FILE]);
     };
     if (flags.inPlace === true) await write(directories[0]!, { ...fence, why: "staging" });
+    if (flags.rehearsal === true) return;
     // A failing disk is often mounted read-only, which must not stand in the way.
     for (const directory of directories.slice(flags.inPlace === true ? 1 : 0))
       await write(directory, fence).catch((error: unknown) =>
@@ -302,9 +316,10 @@ const nextSteps = ({ cluster, name }: Rebuilt, into: string | undefined): string
     into === undefined
       ? `  1. Start ${name} as before.`
       : `  1. Make sure that the node's user owns ${resolve(into)}, and start ${name} with that data directory.`,
+    `     If it has a --cluster-id, or no --initial that names other nodes, give it --cluster-id ${cluster}.`,
     "  2. Start the other nodes with empty data directories and --join. They get their replicas by themselves.",
     "  3. Run `kvorum doctor` until no replica is missing or behind, and restart the applications.",
-    "Keep the lost machines off: a majority of them would serve again, unless --fence was given and the new cluster reaches them.\n",
+    "Keep the lost machines off: --fence stops them only once the new cluster reaches them.\n",
   ].join("\n");
 
 const CONNECT_TIMEOUT_MS = 3000;
