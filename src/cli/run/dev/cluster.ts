@@ -491,7 +491,8 @@ export class DevCluster {
         );
       }
       const { status } = await this.#ask(node);
-      if (status?.ready === true) {
+      // With users, the status needs a login, which `kvorum dev` may not have.
+      if (status?.ready ?? process.hasStarted) {
         this.#emit({ type: "ready", node, afterMs: performance.now() - before });
         if (this.#leaderless) this.#watchLeaders();
         return;
