@@ -78,6 +78,13 @@ async function found(nodes) {
   const cluster = new Cluster({ nodes, port: flags.port });
   cluster.startNode(cluster.nodes[0], null);
   await cluster.untilReady(cluster.nodes[0]);
+  if (nodes > 1) {
+    // A lone founder admits others only once it has the cluster's id.
+    cluster.flags = [`--cluster-id=${(await cluster.status()).cluster}`];
+    await cluster.stopNode(cluster.nodes[0]);
+    cluster.startNode(cluster.nodes[0], null);
+    await cluster.untilReady(cluster.nodes[0]);
+  }
   await cluster.createKeyspace({ name: "writer", shards: 1 });
   return cluster;
 }

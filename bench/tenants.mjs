@@ -42,7 +42,7 @@ const LIMITS = {
   bytesPerSecond: flags.bytes,
 };
 
-const cluster = new Cluster({ nodes: flags.nodes, port: flags.port });
+const cluster = new Cluster({ nodes: flags.nodes, port: flags.port, flags: ["--insecure"] });
 const [node] = cluster.nodes;
 
 const authorization = `Basic ${btoa(`root:${PASSWORD}`)}`;

@@ -1,6 +1,7 @@
 /**
  * A node's startup options. Times are in milliseconds, sizes in bytes; every limit has a name and a default.
  */
+import type { Safeguards } from "./cluster/safeguards.ts";
 import type { KeyspaceDeclaration } from "../api/keyspaces.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
 import { SEAT_RULES, type SeatRules } from "../core/placement/leader-seat.ts";
@@ -140,6 +141,8 @@ export interface NodeOptions {
   readonly join: readonly Address[];
   /** The id of the cluster that the node must belong to, or its beginning. */
   readonly clusterId?: string | undefined;
+  /** Absent in simulations and under `kvorum dev`, which know all nodes and choose how each starts. */
+  readonly safeguards?: Safeguards | undefined;
   /** Holds the upgrade if the cluster has an older version (cluster/upgrade/SPEC.md). */
   readonly holdUpgrade?: boolean;
   /** The lowest cluster version that it serves (catalog/floor.ts). Only simulations, to make old data, choose one. */

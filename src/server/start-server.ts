@@ -1,9 +1,10 @@
 /** Starts one server process: real I/O, a node on top of it, and the client endpoints. */
 import type { Socket } from "node:net";
-import { isAbsolute, resolve } from "node:path";
+import { dirname, isAbsolute, resolve } from "node:path";
 import { PEER_VERSION, type Address, type Logger, type World } from "../core/world.ts";
 import type { KvorumNode } from "../node/api.ts";
 import { type Identity, loadIdentity } from "../node/cluster/identity.ts";
+import { missingTls } from "../node/cluster/safeguards.ts";
 import { Node } from "../node/node.ts";
 import { MAX_OPERATION_BYTES } from "../core/sizes.ts";
 import { DEFAULT_PLACEMENT, type NodeOptions } from "../node/options.ts";
@@ -11,8 +12,9 @@ import { NodeDisk } from "../io/storage/disk/node-disk.ts";
 import { lockDirectory } from "../io/storage/directory.ts";
 import { FencedError, readFence } from "../io/storage/fence.ts";
 import { LEVEL_DEFAULTS, openLevelStore } from "../io/storage/state/level-store.ts";
+import { keyedSockets } from "../io/transport/keyed-sockets.ts";
 import { createTcpNetwork } from "../io/transport/tcp-network.ts";
-import { peerSockets, plainTcp, type SocketFactory } from "../io/transport/sockets.ts";
+import { peerSockets, type SocketFactory } from "../io/transport/sockets.ts";
 import { type TlsIdentity, tlsSockets } from "../io/transport/tls-sockets.ts";
 import { noteTime, plausibleTime } from "./last-time.ts";
 import { createdAt } from "../io/world/platform/created-at.ts";
@@ -28,6 +30,8 @@ import { recordHistory } from "./history/recorder.ts";
 import { type HttpServer, startHttpServer } from "./http/http-server.ts";
 import { limitReads } from "./options/heap.ts";
 import { type ServerOptions, formatAddress } from "./options/table.ts";
+import { machineOf } from "./options/machine.ts";
+import type { ProcessOptions } from "./options/process-plan.ts";
 import { containerMemory, memoryBounds, memoryShare } from "./options/memory.ts";
 import { type ConnectionBudget, processBudget } from "./listeners/connection-budget.ts";
 import { canonicalFlags } from "./options/notification-flags.ts";
@@ -36,6 +40,7 @@ import { RespServer } from "./resp/server.ts";
 import { Shared } from "./resp/shared.ts";
 import { makeFirstAdministrator, readAdminPassword } from "./security/first-administrator.ts";
 import { watchResets } from "./security/password-reset.ts";
+import { peerKey } from "./security/peer-key.ts";
 import { Security } from "./security/security.ts";
 import { TlsFilesIdentity } from "./security/tls-files.ts";
 import type { CommandOptions } from "./http/commands/routes.ts";
@@ -85,7 +90,7 @@ const ALL_ENDPOINTS: Endpoints = { resp: true, http: true };
  * open.
  */
 export async function startServer(
-  options: ServerOptions & Pick<NodeOptions, "maxClockSkew" | "isDevelopment">,
+  options: ProcessOptions & Pick<NodeOptions, "maxClockSkew" | "isDevelopment">,
   log: Logger,
   version: string,
   endpoints = ALL_ENDPOINTS,
@@ -108,7 +113,15 @@ export async function startServer(
     tls?.warnOfMismatches(options.advertiseHost ?? options.host);
     const clock = new MachineClock();
     undo.push(async () => clock.release());
-    const sockets = routed(tls === null ? plainTcp : tlsSockets(tls, log, clock), route);
+    const machine = options.machine ?? machineOf(options);
+    let hasUsers = (): boolean => adminPassword !== null;
+    // The nodes of `kvorum dev` share the folder above their directories.
+    const keyFolder = dev === undefined ? resolve(machine.dataDir) : dirname(directory);
+    const key = machine.lacksTls ? peerKey(keyFolder, () => hasUsers(), log) : () => null;
+    const sockets = routed(
+      tls === null ? keyedSockets(key, missingTls().text, log, clock) : tlsSockets(tls, log, clock),
+      route,
+    );
     const random = createNodeRandom();
     const disk = new NodeDisk(directory, {
       openStore: (path, done, { onProgress }) =>
@@ -176,6 +189,7 @@ export async function startServer(
       world,
       {
         ...nodeOptions({ ...options, zone }, ports, version, lag, box),
+        safeguards: dev === undefined ? machine : undefined,
         isDevelopment: options.isDevelopment ?? typeof dev?.port === "number",
         ...engine,
         ...(options.maxClockSkew !== undefined && { maxClockSkew: options.maxClockSkew }),
@@ -192,6 +206,11 @@ export async function startServer(
         tracer: tracing?.tracer,
       },
       fatal,
+      ({ hasUsers: isNoted }) => {
+        if (isNoted !== true) return;
+        if (dev === undefined && machine.lacksTls && machine.hasOthers) throw missingTls();
+        hasUsers = () => true;
+      },
     );
     undo.push(() => new Promise((done) => node.close(done)));
     usage.onStarted();
@@ -214,6 +233,7 @@ export async function startServer(
       trustNetwork: options.insecure,
       alwaysLogIn: adminPassword !== null,
     });
+    hasUsers = () => security.loginRequired;
     const administrator =
       adminPassword === null ? null : makeFirstAdministrator(node, security.passwords, adminPassword, log);
     undo.push(async () => administrator?.stop());
@@ -400,7 +420,13 @@ function nodeOptions(
   };
 }
 
-async function startNode(world: World, options: NodeOptions, fatal: Fatal): Promise<Node> {
+/** `onIdentity` is called before the node changes its directory, and may throw to refuse it. */
+async function startNode(
+  world: World,
+  options: NodeOptions,
+  fatal: Fatal,
+  onIdentity: (identity: Identity) => void,
+): Promise<Node> {
   const fence = readFence(world.disk);
   if (fence !== null) throw new FencedError(fence);
   const identity = await new Promise<Identity>((done, failed) => {
@@ -409,6 +435,7 @@ async function startNode(world: World, options: NodeOptions, fatal: Fatal): Prom
       else failed(error ?? new Error("the data directory has no identity"));
     });
   });
+  onIdentity(identity);
   // Only now is the directory known to be this node's.
   const recentRestarts = noteStart(world);
   return new Promise((done, failed) => {

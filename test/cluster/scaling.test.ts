@@ -32,8 +32,13 @@ test("one node grows to three, gets more shards, loses a machine and shrinks", a
     const args = line
       .replace(/^kvorum serve| --(name|data-dir|\w+-port) \S+/g, "")
       .replace(/:74(\d)2/, (_, node: string) => `:${ports[Number(node) - 1]!.peer}`);
-    const node = new TestNode(name, ports[nodes.length]!, join(folder, name), args.trim().split(" "));
-    nodes.push(node);
+    const node =
+      nodes.find((each) => each.name === name) ??
+      new TestNode(name, ports[nodes.length]!, join(folder, name), []);
+    if (!nodes.includes(node)) nodes.push(node);
+    const id = (await node.status())?.cluster ?? "";
+    await node.signal("SIGTERM");
+    node.args = args.replace("ID", id).trim().split(" ");
     node.start();
     await until(async () => (await node.status())?.ready === true, `${name} to be ready`);
   }
@@ -65,6 +70,7 @@ test("one node grows to three, gets more shards, loses a machine and shrinks", a
   const addToAll = () => Promise.all(keys.map((key) => db.carts.increment(key)));
   await addToAll();
 
+  await serve();
   await serve();
   await serve();
   expect(await next()).toMatch(/^carts +raft +2 +3 +healthy$/m);

@@ -12,7 +12,7 @@ export const PRIVATE_FOLDER = 0o700;
 export const PRIVATE_FILE = 0o600;
 
 const OURS =
-  /^(identity\.json|fenced\.json|recovered\.json|lock|log|state|damaged|processes|reset-request|reset-answer)(\.tmp)?$/;
+  /^(identity\.json|fenced\.json|recovered\.json|peer\.key|lock|log|state|damaged|processes|reset-request|reset-answer)(\.tmp)?$/;
 /** What file systems put into the root of a volume. */
 const OF_THE_VOLUME = "lost+found";
 

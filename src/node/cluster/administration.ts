@@ -44,6 +44,7 @@ import type { Leaderships } from "./leaderships.ts";
 import { transferAsAsked } from "./manual-transfer.ts";
 import { untilFollowed } from "./setting-notices.ts";
 import { whyChangeDoesNotFit } from "../moving/unfit-changes.ts";
+import { missingTls, spansMachines } from "./safeguards.ts";
 import { Upgrades } from "./upgrade/upgrades.ts";
 
 /** The requests that are sent between nodes. */
@@ -127,6 +128,15 @@ export class Administration {
       this.#node.options.openExternal === undefined
     ) {
       done({ ok: false, code: "contradiction", message: NO_ETCD });
+      return;
+    }
+    const { safeguards } = this.#node.options;
+    if (
+      request.type === "user-set" &&
+      safeguards?.lacksTls === true &&
+      spansMachines(safeguards, this.#node.table().catalog.nodes)
+    ) {
+      done({ ok: false, code: "contradiction", message: `No user was added: ${missingTls().text}` });
       return;
     }
     if (request.type === "upgrade-hold" || request.type === "upgrade-finish") {

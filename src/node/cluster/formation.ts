@@ -9,7 +9,8 @@
  * founds a cluster while another is unreachable or has a different list, so one list cannot yield two
  * clusters. A founder that is alone on its list may have founded a cluster, since joined by others, before
  * losing its directory. Those nodes keep dialing it, so it listens briefly before founding, and rejoins them
- * if they know it; lifecycle/claims.ts handles those that call later. A node whose cluster is named founds none.
+ * if they know it; lifecycle/claims.ts handles those that call later. A node whose cluster is named founds none,
+ * and `safeguards.ts` admits no others until a lone founder has that name.
  *
  * Joining. Every other node asks a member, and the system group decides. A node that lost its directory also
  * joins this way: its old id had voted and acknowledged, so it gets a new id, which replaces the old one
@@ -27,6 +28,7 @@ import type { MemberReport } from "../replicas/rollback/marks.ts";
 import type { Holdings, HoldingsHeard } from "./holdings.ts";
 import { type Identity, type EstablishedIdentity, isEstablished, randomId } from "./identity.ts";
 import { withJoinAdvice } from "./join-advice.ts";
+import { isOnMachine, missingTls, type Safeguards, spansMachines } from "./safeguards.ts";
 import type { StartupContext } from "./startup-context.ts";
 
 export interface FenceCall {
@@ -49,6 +51,7 @@ export interface FormationOptions {
   readonly initial: readonly InitialMember[];
   readonly join: readonly Address[];
   readonly clusterId?: string | undefined;
+  readonly safeguards?: Safeguards | undefined;
   readonly holdUpgrade?: boolean;
   readonly hasEphemeralPort?: boolean;
 }
@@ -523,6 +526,7 @@ export class Formation {
       return;
     }
     const { name, instance } = this.#identity;
+    const { safeguards } = this.#options;
     const tryNext = (answer: Refused | null): void => {
       // A member's answer says more than the silence of another.
       if (answer !== null) this.#refusedBy = text(target);
@@ -538,6 +542,13 @@ export class Formation {
     };
     this.#call<KnownMembers | Refused>(target, { type: "members" }, (known) => {
       if (known === null || !("members" in known)) return tryNext(known);
+      // The member may be `insecure`, or of an older release. This node would stop as soon as it had joined.
+      if (
+        known.hasUsers === true &&
+        safeguards?.lacksTls === true &&
+        spansMachines(safeguards, known.members)
+      )
+        return tryNext({ ok: false, reason: missingTls().text });
       const addresses = joiningAddresses({ nodes: known.members }, instance, this.#options);
       this.#call<Membership | Refused>(target, { type: "join", name, instance, addresses }, (answer) =>
         answer?.ok === true ? this.#adopt(answer, addresses) : tryNext(answer ?? UNDECIDED),
@@ -597,9 +608,7 @@ export function wouldFoundAnew(
   { name, initial, clusterId }: FormationOptions,
   members: readonly CatalogNode[],
 ): boolean {
-  // Further processes of a machine are named n1.2, n1.3 and so on.
-  const isHere = (node: { readonly name: string }): boolean =>
-    [node.name, node.name.replace(/\.\d+$/, "")].includes(name);
+  const isHere = (node: { readonly name: string }): boolean => isOnMachine(name, node.name);
   return clusterId === undefined && initial.length > 0 && initial.every(isHere) && !members.every(isHere);
 }
 

@@ -7,7 +7,7 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/speak TLS/, "Either all nodes have the tls options, or none"],
   [
     /TLS on one side|was reset/,
-    "Check that this is a peer port and, if the cluster has TLS, that --tls-cert, --tls-key and --tls-ca come from its authority",
+    "Check that this is a peer port and, if the cluster has TLS, that --tls-cert, --tls-key and --tls-ca come from its authority. A cluster with users and without TLS admits no node",
   ],
   [/expired|not valid yet/, "Set the clock, or renew the certificate with `kvorum certs issue`"],
 ];

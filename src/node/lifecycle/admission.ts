@@ -2,6 +2,7 @@
 import { formatAddress } from "../../io/transport/address.ts";
 import type { TellHoldings, JoinDecision } from "../cluster/formation.ts";
 import { holdingsFor } from "../cluster/holdings.ts";
+import { missingStep } from "../cluster/safeguards.ts";
 import type { NodeState } from "../running/node-state.ts";
 import type { Running } from "../running/running.ts";
 
@@ -10,7 +11,7 @@ export function decideJoin(
   running: Running,
   ...[{ name, instance, addresses }, answer]: Parameters<JoinDecision>
 ): void {
-  const { nodes } = running.context.table().catalog;
+  const { nodes, users } = running.context.table().catalog;
   // A join that came before the founding entry would take a founder's id.
   if (nodes.length === 0)
     return answer({ ok: false, reason: `${running.identity.name} is not ready itself` });
@@ -20,6 +21,12 @@ export function decideJoin(
     answer({ ok: false, reason });
     return;
   }
+  const missing = missingStep(running.context.options.safeguards, {
+    id: running.identity.cluster,
+    members: [...nodes, { name }],
+    hasUsers: users.length > 0,
+  });
+  if (missing !== null) return answer({ ok: false, reason: missing.text });
   running.administration.change({ type: "node-join", name, instance, addresses }, (result) => {
     if (!result.ok || result.node === undefined) {
       answer({ ok: false, reason: result.ok ? "no node id was given" : result.message });

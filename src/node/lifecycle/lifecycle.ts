@@ -21,6 +21,7 @@ import { Formation } from "../cluster/formation.ts";
 import { Healing } from "../cluster/healing.ts";
 import type { EstablishedIdentity, Identity } from "../cluster/identity.ts";
 import { saveIdentity } from "../cluster/identity.ts";
+import { type MissingStep, missingStep } from "../cluster/safeguards.ts";
 import type { StartupContext } from "../cluster/startup-context.ts";
 import { Marks } from "../replicas/rollback/marks.ts";
 import { removeBallast } from "../replicas/storage/ballast.ts";
@@ -31,6 +32,7 @@ import { Announcer } from "./announcer.ts";
 import { Claims } from "./claims.ts";
 import { ClosedKeyNotices } from "./closed-key-notices.ts";
 import { Fencing } from "./fencing.ts";
+import { checkOldFounder } from "./old-founder.ts";
 import { Removal } from "./removal.ts";
 import { RollbackCheck } from "./rollback-check.ts";
 import type { RunningHost, NodeParts } from "../running/host.ts";
@@ -216,6 +218,11 @@ export class Lifecycle {
       close();
     };
     if (this.#state.closing) return close();
+    const missing = this.#missingStep(identity, storage.catalog);
+    if (missing !== null) {
+      this.#afterStorage!.push(() => this.#onFatal(missing));
+      return close();
+    }
     if (identity.served !== true && !directory.isRolledBack) return run();
     const check = new RollbackCheck(this.#startup, this.formation, options, directory, { run, heal, end });
     this.#cancelCheck = () => {
@@ -223,6 +230,11 @@ export class Lifecycle {
       close();
     };
     check.start();
+  }
+
+  #missingStep({ cluster }: EstablishedIdentity, { nodes, users }: Catalog): MissingStep | null {
+    const { safeguards } = this.#parts.options;
+    return missingStep(safeguards, { id: cluster, members: nodes, hasUsers: users.length > 0 });
   }
 
   #onRolledBack(): void {
@@ -331,8 +343,13 @@ export class Lifecycle {
       };
       const hasUsers = this.#state.table.catalog.users.length > 0;
       // Record that the node has served, so that a later loss of the directory's other contents is detected.
-      if (this.#state.identity.served === true) serve();
-      else this.#note({ served: true, ...(hasUsers && { hasUsers }) }, serve);
+      if (this.#state.identity.served !== true)
+        return this.#note({ served: true, ...(hasUsers && { hasUsers }) }, serve);
+      checkOldFounder(running, this.#parts.inquiries, (missing) => {
+        if (this.#state.closing) return;
+        if (missing === null) serve();
+        else this.#onFatal(missing);
+      });
     });
   }
 
@@ -407,6 +424,9 @@ export class Lifecycle {
     this.users.follow(catalog);
     const running = this.#state.running;
     if (running === null) return;
+    // The change was in the log alone, or came through a node with other options. A new directory replays the past.
+    const missing = this.#state.identity.served === true && this.#missingStep(running.identity, catalog);
+    if (missing) this.#world.clock.defer(() => this.#onFatal(missing));
     this.#noteFloorWait();
     running.onCatalog(catalog);
     // Deliver every catalog state in order, so that no view is skipped.

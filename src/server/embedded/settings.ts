@@ -104,7 +104,8 @@ export interface NodeSettings {
   readonly join?: readonly string[];
   /**
    * The cluster that this node must belong to, as `kvorum status` shows it. The node then founds no cluster,
-   * joins no other, and refuses another's data directory. Default: null.
+   * joins no other, and refuses another's data directory. A node that founded its cluster alone needs it
+   * before others can join. Default: null.
    */
   readonly clusterId?: string | null;
   /**
@@ -123,13 +124,14 @@ export interface NodeSettings {
    */
   readonly defaultReplicas?: number | null;
   /**
-   * Allows listening beyond loopback without TLS and, until users exist, access without a login. Whoever can
-   * reach a port can then read and write everything. Default: false.
+   * Allows running without TLS beyond loopback, or in a cluster of several nodes with users. Until users
+   * exist, it also allows access from anywhere without a login. Whoever can reach a port can then read and
+   * write everything. Default: false.
    */
   readonly insecure?: boolean;
   /**
-   * Further host names accepted in the Host header of /v1, against DNS rebinding. IP addresses, localhost,
-   * host and advertiseHost are always accepted. Default: [].
+   * Further host names accepted in the Host header of /v1, and of /metrics without a login, against DNS
+   * rebinding. IP addresses, localhost, host and advertiseHost are always accepted. Default: [].
    */
   readonly allowedHosts?: readonly string[];
   /**

@@ -1,4 +1,6 @@
 /** Detects options that are valid individually but conflict with each other. */
+import { missingTls } from "../../node/cluster/safeguards.ts";
+import { machineOf } from "./machine.ts";
 import { isLoopback } from "./notation.ts";
 import { planProblems } from "./process-plan.ts";
 import type { ServerOptions, Contradiction } from "./schema.ts";
@@ -25,6 +27,11 @@ export function contradictions(options: ServerOptions): readonly Contradiction[]
       advice:
         "give tls.cert, tls.key and tls.ca (`kvorum certs issue` makes them for all nodes), or keep host on 127.0.0.1, or set insecure: true (--insecure) if the network itself is protected",
     });
+  }
+  const { lacksTls, hasOthers } = machineOf(options);
+  if (isLoopback(listen) && lacksTls && hasOthers && options.adminPasswordFile !== null) {
+    const { message: problem, hint: advice } = missingTls();
+    found.push({ options: ["adminPasswordFile", "tls.cert", "insecure"], problem, advice });
   }
   if ((listen === "0.0.0.0" || listen === "::") && advertiseHost === null) {
     found.push({

@@ -13,11 +13,14 @@
 import { join } from "node:path";
 import type { Address } from "../../core/world.ts";
 import type { NamedAddress } from "./kinds.ts";
+import { type Machine, machineOf } from "./machine.ts";
 import type { Contradiction, ServerOptions } from "./schema.ts";
+
+export type ProcessOptions = ServerOptions & { readonly machine?: Machine };
 
 export interface MachinePlan {
   /** The options of each process, in order; every one a complete set for one node. */
-  readonly processes: readonly ServerOptions[];
+  readonly processes: readonly ProcessOptions[];
   /** The RESP address shared by all processes. */
   readonly shared: Address;
   /** Warnings about settings that are allowed but noteworthy. */
@@ -43,7 +46,7 @@ export const processesDirectory = (dataDir: string): string => join(dataDir, "pr
 
 export function planProcesses(options: ServerOptions): MachinePlan {
   const { founders, machines } = founding(options);
-  const processes = numbers(options).map((number): ServerOptions => {
+  const processes = numbers(options).map((number): ProcessOptions => {
     const name = processName(options.name, number);
     return {
       ...options,
@@ -55,6 +58,7 @@ export function planProcesses(options: ServerOptions): MachinePlan {
       processes: 1,
       limits: { ...options.limits, memoryBytes: Math.floor(options.limits.memoryBytes / options.processes) },
       processRespPort: null,
+      machine: machineOf(options),
     };
   });
   const alone = options.join.length === 0 && machines === 1;

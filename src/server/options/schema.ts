@@ -159,7 +159,7 @@ export const schema = z.strictObject({
     .default(null)
     .register(info, {
       description:
-        "The cluster that this node must belong to, as `kvorum status` shows it. The node then founds no cluster, joins no other, and refuses another's data directory.",
+        "The cluster that this node must belong to, as `kvorum status` shows it. The node then founds no cluster, joins no other, and refuses another's data directory. A node that founded its cluster alone needs it before others can join.",
       expects: "the first 8 to 32 hexadecimal digits of a cluster's id, as a string",
       placeholder: "id",
     }),
@@ -183,14 +183,14 @@ export const schema = z.strictObject({
   ),
   insecure: toggle(
     false,
-    "Allows listening beyond loopback without TLS and, until users exist, access without a login. Whoever can reach a port can then read and write everything.",
+    "Allows running without TLS beyond loopback, or in a cluster of several nodes with users. Until users exist, it also allows access from anywhere without a login. Whoever can reach a port can then read and write everything.",
   ),
   allowedHosts: z
     .preprocess(list, z.array(host))
     .default([])
     .register(info, {
       description:
-        "Further host names accepted in the Host header of /v1, against DNS rebinding. IP addresses, localhost, host and " +
+        "Further host names accepted in the Host header of /v1, and of /metrics without a login, against DNS rebinding. IP addresses, localhost, host and " +
         "advertiseHost are always accepted.",
       expects: "a list of host names, without ports",
       placeholder: "host,...",

@@ -60,6 +60,7 @@ test("a node without the current users admits nobody, and never calls a valid pa
       peerPort: 0,
       dataDir: join(directory, name),
       defaultShards: 1,
+      insecure: true,
       ...more,
     };
     servers.push(await startServer(defaultOptions(options), memoryLog().log, "test"));
@@ -77,6 +78,7 @@ test("a node without the current users admits nobody, and never calls a valid pa
   } as const;
   expect(await new Promise((done) => founder.node.admin(user, done))).toMatchObject({ ok: true });
   await expect.poll(() => readFileSync(join(directory, "n1/identity.json"), "utf8")).toContain("hasUsers");
+  const clusterId = founder.node.status().cluster;
   await founder.close();
 
   const peer = { host: "127.0.0.1", port: (await freePorts(1))[0]! };
@@ -104,7 +106,7 @@ test("a node without the current users admits nobody, and never calls a valid pa
   for (const reply of [auth, hello]) expect(reply).toMatch(/^-LOADING /);
   expect(await statusOf(joiner, "/v1/users", BASIC)).toBe(503);
 
-  const restarted = await start("n1", { peerPort: peer.port });
+  const restarted = await start("n1", { peerPort: peer.port, clusterId });
   expect(await replyOf(restarted, "PING")).toMatch(/^-NOAUTH/);
   await Promise.all([ready(restarted), ready(joiner)]);
   for (const client of await clients) await client.close();

@@ -129,7 +129,7 @@ const SERVER = { name: "alpha", ttl: 10_000 };
 
 beforeAll(async () => {
   writeFileSync(join(directory, "password"), PASSWORD, { mode: 0o600 });
-  cluster = await TestCluster.create(extent({ gate: 1, soak: 3 }), { shards: 1 });
+  cluster = await TestCluster.create(extent({ gate: 1, soak: 3 }), { shards: 1, args: ["--insecure"] });
   cluster.start();
   await cluster.untilWhole();
   const add = (user: string): Promise<string> =>

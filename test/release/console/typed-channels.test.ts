@@ -28,7 +28,7 @@ let cluster: TestCluster;
 beforeAll(async () => {
   await once(site.listen(0, "127.0.0.1"), "listening");
   origin = `http://127.0.0.1:${(site.address() as AddressInfo).port}`;
-  cluster = await TestCluster.create(3, { shards: 1, args: [`--cors-origins=${origin}`] });
+  cluster = await TestCluster.create(3, { shards: 1, args: ["--insecure", `--cors-origins=${origin}`] });
   cluster.start();
   await cluster.untilReady();
 });

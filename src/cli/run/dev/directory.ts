@@ -13,8 +13,8 @@ import { DEFAULT_DELAY_MS, regionInTurn } from "../../shared/launch/regions.ts";
 export const SOCKET = "dev.sock";
 const MARKER = "kvorum-dev.json";
 const FORMAT = 1;
-/** Directories that `kvorum dev` makes. */
-const OURS = /^(n\d+(-removed-\d+)?|logs)$/;
+/** What `kvorum dev` and its nodes make. */
+const OURS = /^(n\d+(-removed-\d+)?|logs|peer\.key)$/;
 
 export interface Marker {
   readonly format: typeof FORMAT;

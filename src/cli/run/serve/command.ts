@@ -246,7 +246,8 @@ function startFailure(error: unknown, dataDir: string): CliError {
   if (error instanceof CliError) return error;
   const message = messageOf(error);
   const { hint, kind } = error as { hint?: unknown; kind?: unknown };
-  if (typeof hint === "string") return new CliError(message, hint, EXIT.failed, error);
+  if (typeof hint === "string")
+    return new CliError(message, hint, kind === "options" ? EXIT.usage : EXIT.failed, error);
   return new CliError(message, adviceFor(kind, error, dataDir), EXIT.failed, error);
 }
 
