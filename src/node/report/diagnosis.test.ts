@@ -66,6 +66,17 @@ test("what will run out is a warning weeks before", () => {
   expect(story.host("n1").node!.metrics().gauges).toMatchObject({ numbers_used_ratio: 0.875, ready: 1 });
 });
 
+test("clients are sent to other nodes only if one of those is ready", () => {
+  const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
+  story.pass(5000);
+  const view = viewOf(story, { ready: false, waiting: { reason: "a majority", milliseconds: 1000 } });
+  const adviceOf = (nodes: ClusterView["nodes"]): string | undefined =>
+    diagnose({ ...view, nodes }).problems.find(({ text }) => text.startsWith("n1 waits"))?.advice;
+  expect(adviceOf(view.nodes)).toBe("Send clients to other nodes meanwhile.");
+  const unready = view.nodes.map((node) => ({ ...node, status: { ...node.status!, ready: false } }));
+  expect(adviceOf(unready)).toContain("clients have to wait");
+});
+
 describe("the diagnosis", () => {
   test.each([3, 1])(
     "calls a shard of %i replicas unavailable exactly when clients fail, in every protocol",

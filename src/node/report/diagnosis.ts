@@ -23,7 +23,7 @@ import { processNotes } from "./processes.ts";
 import { isSingleNode, redundancyFindings, unexplainedShortages } from "./redundancy.ts";
 import { runningOut } from "./running-out.ts";
 import { adviseOnShards } from "./shard-advice.ts";
-import { Stoppages } from "./stoppages.ts";
+import { Stoppages, whereToSendClients } from "./stoppages.ts";
 
 export interface Problem {
   /** A `ProblemCode`. A node of a later release may report others. */
@@ -103,7 +103,7 @@ export function diagnose(
     ...[...reducedViews(view, outagesOf(view)), ...redundancyFindings(view)].map(({ code, text, advice }) =>
       warning(code, text, advice),
     ),
-    ...statuses.flatMap((status) => [...nodeProblems(status), ...storageProblems(status)]),
+    ...statuses.flatMap((status) => [...nodeProblems(status, statuses), ...storageProblems(status)]),
     ...statuses.flatMap((status) => [...diagnoseClock(status)]),
     ...stoppedReplicas(statuses),
     ...laggingReplicas(view),
@@ -461,8 +461,11 @@ function brokenLinks(view: ClusterView): Problem[] {
   });
 }
 
-function* nodeProblems({ name, waiting, obstacle, loopLagMilliseconds: lag }: NodeStatus): Iterable<Problem> {
-  const avoid = "Send clients to other nodes meanwhile.";
+function* nodeProblems(
+  { name, waiting, obstacle, loopLagMilliseconds: lag }: NodeStatus,
+  all: readonly NodeStatus[],
+): Iterable<Problem> {
+  const avoid = whereToSendClients(all, [name]);
   if (waiting !== null && obstacle?.problem !== "upgrade-pending")
     yield warning(
       "node-waiting",

@@ -10,6 +10,13 @@ import type { ProblemCode } from "./problem-codes.ts";
 /** A log that takes this long lets requests time out. */
 const HUNG_MS = 3000;
 
+/** Advice for the time in which the nodes with these names do not serve. */
+export function whereToSendClients(statuses: readonly NodeStatus[], names: readonly string[]): string {
+  return statuses.some(({ name, ready, waiting }) => ready && waiting === null && !names.includes(name))
+    ? "Send clients to other nodes meanwhile."
+    : "No other node is known to be ready, so clients have to wait.";
+}
+
 export class Stoppages {
   readonly hung: ReadonlySet<string>;
   readonly #full: ReadonlySet<string>;
@@ -63,11 +70,12 @@ export class Stoppages {
       ({ group }) => this.#stalledAt.has(group) && !outages.has(group),
     );
     for (const shards of alike(stalled, ({ keyspace }) => keyspace)) {
-      const nodes = listOf([...new Set(shards.flatMap(({ group }) => [...this.#stalledAt.get(group)!]))]);
+      const names = [...new Set(shards.flatMap(({ group }) => [...this.#stalledAt.get(group)!]))];
+      const nodes = listOf(names);
       yield [
         "requests-stalled",
         `${shardsIn(shards)}: requests through ${nodes} have not been served for seconds`,
-        `Check the log, disk and network of ${nodes}, and send clients to other nodes meanwhile.`,
+        `Check the log, disk and network of ${nodes}. ${whereToSendClients(this.#statuses, names)}`,
       ];
     }
   }
