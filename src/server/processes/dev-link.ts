@@ -20,11 +20,14 @@ export interface Barrier {
   readonly barrier: number;
 }
 
+/** `ended`: a logout at a node also ends the browser's login at the port of `kvorum dev`. */
+export type FromDevNode = DevUsers | { readonly ended: Ticket };
+
 /**
  * Sent when the node is ready and whenever the users change: `kvorum dev` must check logins even while no
  * node runs.
  */
-export interface FromDevNode {
+export interface DevUsers {
   readonly cluster: string | null;
   readonly users: readonly CatalogUser[];
 }
@@ -42,6 +45,7 @@ export class DevLink {
     this.port = port;
     this.#wideArea = regions && new WideArea(regions);
     obeyParent();
+    this.tickets.onEnded = (ended) => process.send?.({ ended } satisfies FromDevNode, () => undefined);
     process.on("message", (message: ToDevNode) => {
       if ("isCut" in message) this.#cable.setCut(message.isCut);
       else if ("cutLinks" in message) this.#cable.setCutLinks(message.cutLinks);

@@ -10,12 +10,13 @@ import type { KvorumNode } from "../../node/api.ts";
 import type { Principal } from "./security.ts";
 
 export type Entitlement =
-  | { readonly kind: "session"; readonly principal: Principal }
+  /** `browser`: the id of the ticket whose end also ends this one. Nodes of 1.4.0 issue none. */
+  | { readonly kind: "session"; readonly principal: Principal; readonly browser?: string }
   /** `program`: an unlock that `console.mode` does not concern. */
-  | { readonly kind: "unlock" | "program" };
+  | { readonly kind: "unlock" | "program" | "browser" };
 
 export type Ticket = Entitlement & {
-  /** A hash of the token, which only the tab has. */
+  /** A hash of the token, which only the browser has. */
   readonly id: string;
   /** Wall-clock milliseconds. */
   readonly until: number;
@@ -34,6 +35,8 @@ const TOPIC = "console-ticket";
 export class Tickets {
   /** Until it is set, there are no other holders. */
   exchange: Exchange = () => [];
+  /** Called once for each ticket of whose end this holder learns. */
+  onEnded: (ticket: Ticket) => void = () => undefined;
   readonly now: () => number;
   readonly #held = new LruMap<string, Ticket>(MAX_TICKETS);
   readonly #asked = new LruMap<string, { readonly at: number; readonly first: Promise<unknown> }>(
@@ -53,6 +56,13 @@ export class Tickets {
     return ticket;
   }
 
+  /** False for a ticket that is unknown here, or merely expired. */
+  hasEnded(id: string): boolean {
+    if (this.#held.get(id)?.isEnded === true) return true;
+    void this.#ask(id);
+    return false;
+  }
+
   /** Gets it from the others if it is unknown here. */
   async fetch(id: string): Promise<void> {
     if (this.#held.get(id) === undefined) await this.#ask(id);
@@ -69,6 +79,11 @@ export class Tickets {
     if (ticket?.isEnded === false) await this.#publish({ ...ticket, isEnded: true });
   }
 
+  /** Revokes a ticket that this holder may never have heard of. */
+  async endAnyway(id: string, entitlement: Entitlement, lifetimeMs: number): Promise<void> {
+    await this.#publish({ ...entitlement, id, until: this.now() + lifetimeMs, isEnded: true });
+  }
+
   answer(message: Ticket | string): Ticket | null {
     if (typeof message === "string") return this.#held.get(message) ?? null;
     this.merge([message]);
@@ -76,8 +91,11 @@ export class Tickets {
   }
 
   merge(tickets: readonly Ticket[]): void {
-    for (const ticket of tickets)
-      if (this.#held.get(ticket.id)?.isEnded !== true) this.#held.set(ticket.id, ticket);
+    for (const ticket of tickets) {
+      if (this.#held.get(ticket.id)?.isEnded === true) continue;
+      this.#held.set(ticket.id, ticket);
+      if (ticket.isEnded) this.onEnded(ticket);
+    }
   }
 
   unexpired(): Ticket[] {

@@ -19,7 +19,7 @@ import { bareApp } from "../../../server/http/http-server.ts";
 import { serveDocuments } from "../../../server/http/documentation/documents.ts";
 import { httpProblem, problem } from "../../../server/http/problems.ts";
 import type { ServerOptions } from "../../../server/options/table.ts";
-import type { FromDevNode } from "../../../server/processes/dev-link.ts";
+import type { DevUsers, FromDevNode } from "../../../server/processes/dev-link.ts";
 import { Security } from "../../../server/security/security.ts";
 import { CliError, codeOf } from "../../shared/failure.ts";
 import { HOST } from "../../shared/launch/layout.ts";
@@ -36,7 +36,7 @@ export class ConsoleServer {
   readonly #tickets = new Tickets();
   readonly #place = { port: 0, here: true };
   /** Null until a node is ready; nobody is let in before. */
-  #told: FromDevNode | null = null;
+  #told: DevUsers | null = null;
 
   constructor(
     cluster: () => DevCluster,
@@ -102,6 +102,7 @@ export class ConsoleServer {
   }
 
   onMessage(message: FromDevNode): void {
+    if ("ended" in message) return this.#tickets.merge([message.ended]);
     this.#told = message;
     this.onChange();
   }

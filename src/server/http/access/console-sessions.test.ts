@@ -33,7 +33,7 @@ async function shown(node: ConsoleSessions, token: string): Promise<string> {
 test("an unlock expires, and later so does the session", async () => {
   const cluster = new Cluster();
   const node = cluster.start();
-  const token = await node.allowWrites(node.open(ADA), true);
+  const token = await node.allowWrites(node.open(ADA, "laptop"), true);
   cluster.now = UNLOCK_MS - 1;
   expect(await shown(node, token)).toBe("ada allowed");
   cluster.now = UNLOCK_MS;
@@ -45,7 +45,7 @@ test("an unlock expires, and later so does the session", async () => {
 test("a token works at later nodes of its cluster, under their mode, even without its issuer", async () => {
   const cluster = new Cluster();
   const [first] = [cluster.start(), cluster.start()];
-  const token = await first.allowWrites(first.open(ADA), true);
+  const token = await first.allowWrites(first.open(ADA, "laptop"), true);
   cluster.cutOff.add(first);
   expect(await shown(cluster.start(), token)).toBe("ada allowed");
   expect(await shown(cluster.start("read-only"), token)).toBe("ada never");
@@ -57,7 +57,7 @@ test("a token works at later nodes of its cluster, under their mode, even withou
 test("locking and logging out reach all nodes, and later one that was cut off", async () => {
   const cluster = new Cluster();
   const [absent, first, second] = [cluster.start(), cluster.start(), cluster.start()];
-  const token = await first.allowWrites(first.open(ADA), true);
+  const token = await first.allowWrites(first.open(ADA, "laptop"), true);
   cluster.cutOff.add(absent);
   await second.allowWrites(token, false);
   expect(await shown(first, token)).toBe("ada locked");
@@ -73,12 +73,30 @@ test("locking and logging out reach all nodes, and later one that was cut off", 
 test("an unlock and a program's token belong to their session", async () => {
   const cluster = new Cluster();
   const [node, readOnly] = [cluster.start(), cluster.start("read-only")];
-  const [one, other] = [node.open(ADA), node.open(ADA)];
+  const [one, other] = [node.open(ADA, "laptop"), node.open(ADA, "laptop")];
   expect(await shown(node, (await node.allowWrites(one, true)).replace(one, other))).toBe("ada locked");
   const program = node.forProgram(one);
   expect(await shown(readOnly, program)).toBe("ada allowed");
   await node.close(one);
   expect(readOnly.principal(program)).toBeNull();
+});
+
+test("a logout ends all sessions of its browser, also at a node that missed it, and no others", async () => {
+  const cluster = new Cluster();
+  const [absent, first, second] = [cluster.start(), cluster.start(), cluster.start()];
+  const [tab, otherTab] = [first.open(ADA, "laptop"), second.open({ user: "bob", credential: 1 }, "laptop")];
+  const elsewhere = first.open(ADA, "phone");
+  expect(await second.browserFor("laptop")).toBe("laptop");
+  cluster.cutOff.add(absent);
+  await first.close(tab);
+  cluster.cutOff.clear();
+  for (const node of [second, cluster.start()]) {
+    expect(await shown(node, otherTab)).toBe("nobody locked");
+    expect(await shown(node, elsewhere)).toBe("ada locked");
+  }
+  await expect.poll(() => shown(absent, otherTab)).toBe("nobody locked");
+  const next = first.open(ADA, await first.browserFor("laptop"));
+  expect(await shown(second, next)).toBe("ada locked");
 });
 
 test("unknown tokens cause a bounded number of lookups at a time", async () => {

@@ -5,12 +5,15 @@
  * A token is `SESSION` or, once unlocked, `SESSION.UNLOCK`. Both parts are random, so a token reveals nothing
  * about the password and cannot be derived from a disk or backup. Without a login, `SESSION` is `none`.
  * `security/console-tickets.ts` holds what tokens stand for.
+ *
+ * Each tab and port has its own session. The sessions of one browser share a further secret, so that a logout
+ * ends them all. That secret lets nobody in.
  */
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Principal } from "../../security/security.ts";
 import type { ConsoleSettings } from "../../options/console.ts";
-import type { Tickets } from "../../security/console-tickets.ts";
+import type { Entitlement, Tickets } from "../../security/console-tickets.ts";
 
 export const UNLOCK_MS = 15 * 60_000;
 export const SESSION_MS = 12 * 3_600_000;
@@ -37,29 +40,53 @@ export class ConsoleSessions {
     this.#mode = mode;
   }
 
+  /** The secret for a browser's next session: the one that it has, unless it has logged out since. */
+  async browserFor(known: string | undefined): Promise<string> {
+    if (known === undefined) return secret();
+    await this.#tickets.fetch(idOf(known));
+    return this.#tickets.hasEnded(idOf(known)) ? secret() : known;
+  }
+
   /** The token of a new, locked session. */
-  open(principal: Principal): string {
+  open(principal: Principal, browser: string): string {
     const token = secret();
-    this.#tickets.issue(idOf(token), { kind: "session", principal }, SESSION_MS);
+    this.#tickets.issue(idOf(browser), { kind: "browser" }, SESSION_MS);
+    this.#tickets.issue(idOf(token), { kind: "session", principal, browser: idOf(browser) }, SESSION_MS);
     return token;
   }
 
+  /** Ends the session, and all others of its browser. */
   async close(token = NO_SESSION): Promise<void> {
     await this.fetch(token);
-    await Promise.all(idsOf(token).map((id) => this.#tickets.end(id)));
+    const browser = this.#session(token)?.browser;
+    await Promise.all([
+      ...idsOf(token).map((id) => this.#tickets.end(id)),
+      browser !== undefined && this.#tickets.endAnyway(browser, { kind: "browser" }, SESSION_MS),
+    ]);
   }
 
   /** Call before validating a token, since another node may have issued it. */
   async fetch(token: string): Promise<void> {
-    if (this.#mode !== "off") await Promise.all(idsOf(token).map((id) => this.#tickets.fetch(id)));
+    if (this.#mode === "off") return;
+    await Promise.all(idsOf(token).map((id) => this.#tickets.fetch(id)));
+    const browser = this.#session(token)?.browser;
+    if (browser !== undefined) await this.#tickets.fetch(browser);
+  }
+
+  #session(token: string): Extract<Entitlement, { kind: "session" }> | null {
+    const ticket = this.#mode === "off" ? null : this.#tickets.valid(idOf(sessionOf(token)));
+    return ticket?.kind === "session" ? ticket : null;
   }
 
   /**
    * Returns null unless the token belongs to a live session. `Security.access` checks for password changes.
    */
   principal(token: string): Principal | null {
-    const ticket = this.#mode === "off" ? null : this.#tickets.valid(idOf(sessionOf(token)));
-    return ticket?.kind === "session" ? ticket.principal : null;
+    const session = this.#session(token);
+    if (session === null) return null;
+    return session.browser !== undefined && this.#tickets.hasEnded(session.browser)
+      ? null
+      : session.principal;
   }
 
   writes(token = NO_SESSION): "allowed" | "locked" | "never" {

@@ -10,7 +10,7 @@ import { type Authentication, readOnlyProblem, refuseLogin } from "../access/aut
 import type { RouteInfo } from "../data/route.ts";
 import { problem } from "../problems.ts";
 import { issuesOf } from "../../schemas/issues.ts";
-import { type ConsoleSessions, consoleToken, UNLOCK_MS } from "../access/console-sessions.ts";
+import { type ConsoleSessions, consoleToken, SESSION_MS, UNLOCK_MS } from "../access/console-sessions.ts";
 import { CONSOLE_COLORS, type ConsoleSettings } from "../../options/console.ts";
 
 const state = z.looseObject({
@@ -74,7 +74,7 @@ export const SESSION_ROUTES: readonly RouteInfo[] = [
     method: "POST",
     path: "/v1/console/logout",
     id: "consoleLogout",
-    summary: "End the session at all nodes that can be reached",
+    summary: "End all sessions of this browser, at all nodes that can be reached",
     answers: { 204: { description: "Done.", schema: null } },
   },
 ];
@@ -124,7 +124,13 @@ export function serveSessions(
     const address = request.socket.remoteAddress ?? "?";
     const outcome = await security.authenticate(name, Buffer.from(password), address, "http");
     if (!outcome.ok) return refuseLogin(reply, outcome);
-    return { token: sessions.open(outcome.principal) };
+    // A cookie, because all tabs and all ports of a host share it. So do other clusters there.
+    const cookie = `kvorum-browser-${node.status().cluster?.slice(0, 8) ?? ""}`;
+    const known = new RegExp(`(?:^|; )${cookie}=([\\w-]+)`).exec(request.headers.cookie ?? "")?.[1];
+    const browser = await sessions.browserFor(known);
+    const attributes = `Path=/; Max-Age=${SESSION_MS / 1000}; HttpOnly; SameSite=Strict`;
+    void reply.header("set-cookie", `${cookie}=${browser}; ${attributes}`);
+    return { token: sessions.open(outcome.principal, browser) };
   });
   app.put("/v1/console/writes", async (request) => {
     const { allow } = parse(writes, request.body);
