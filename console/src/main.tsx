@@ -8,9 +8,10 @@ import { QueryClientProvider } from "@tanstack/react-query";
 import { createRoot } from "react-dom/client";
 import { queryClient } from "./api/index.ts";
 import { App } from "./app/app.tsx";
-import { restoreTheme } from "./ui/index.ts";
+import { guardDrafts, restoreTheme } from "./ui/index.ts";
 
 restoreTheme();
+guardDrafts();
 createRoot(document.getElementById("root")!).render(
   <QueryClientProvider client={queryClient}>
     <App />

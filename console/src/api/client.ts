@@ -1,7 +1,12 @@
 /** Calls to the node that served this page, typed by its OpenAPI document. */
 import type { Routes } from "../../../dist/.http-api.d.ts";
+import { inPlainWords } from "./plain-words.ts";
 
 export type Route = keyof Routes;
+/** The routes that change nothing but the session. Pages reach all others through `Send`. */
+export type ReadRoute =
+  | Extract<Route, `GET ${string}` | `${string} /v1/console/${string}`>
+  | "POST /v1/dev/probes";
 export type Input<R extends Route> = Routes[R]["input"];
 export type Output<R extends Route> = Routes[R]["output"];
 /** The input, which can be left out if it requires nothing, and one more optional argument. */
@@ -35,6 +40,10 @@ export class ApiError extends Error {
 export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
   error instanceof ApiError && codes.includes(error.code);
 
+/** Whether the same request may succeed later. */
+export const isPassing = (error: unknown): boolean =>
+  error instanceof ApiError && (error.code === "unreachable" || error.status === 429 || error.status >= 500);
+
 export const unreachable = (status = 0): ApiError =>
   new ApiError(status, {
     code: "unreachable",
@@ -48,6 +57,11 @@ const TOKEN = `kvorum-session:${location.pathname}`;
 
 export function setToken(token: string): void {
   sessionStorage.setItem(TOKEN, token);
+}
+
+/** Nobody else has the token, so this ends the tab's login even while the node is down. */
+export function forgetLogin(): void {
+  sessionStorage.clear();
 }
 
 interface Parts {
@@ -96,21 +110,22 @@ export async function request<R extends Route>(
   const answer = (await response.json().catch(() => null)) as { error?: Problem } | null;
   throw answer?.error?.code === undefined
     ? unreachable(response.status)
-    : new ApiError(response.status, answer.error);
+    : new ApiError(response.status, { ...answer.error, message: inPlainWords(answer.error) });
 }
 
 /** The body of the answer: parsed JSON, the bytes of a value, other text, or null if there is none. */
-export async function call<R extends Route>(
+export async function call<R extends ReadRoute>(
   route: R,
   ...rest: Arguments<R, AbortSignal>
 ): Promise<Output<R>> {
   return (await bodyOf(await request(route, ...rest))) as Output<R>;
 }
 
-async function bodyOf(response: Response): Promise<unknown> {
+export async function bodyOf(response: Response): Promise<unknown> {
   const type = response.headers.get("content-type");
   if (type === null || response.status === 204) return null;
-  if (type.startsWith("application/json")) return response.json();
-  if (type.startsWith("application/octet-stream")) return new Uint8Array(await response.arrayBuffer());
-  return response.text();
+  const bytes = await response.arrayBuffer().catch(() => Promise.reject(unreachable()));
+  if (type.startsWith("application/octet-stream")) return new Uint8Array(bytes);
+  const text = new TextDecoder().decode(bytes);
+  return type.startsWith("application/json") ? JSON.parse(text) : text;
 }

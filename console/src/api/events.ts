@@ -1,10 +1,9 @@
 /** Server-sent events over `fetch`: an `EventSource` cannot send the session's header. */
 import { useEffect, useEffectEvent, useState, useSyncExternalStore } from "react";
-import { ApiError, type Arguments, type Input, request, type Route, unreachable } from "./client.ts";
+import { type Arguments, type Input, isPassing, request, type Route, unreachable } from "./client.ts";
 import { eventParser, type ServerEvent } from "./event-parser.ts";
-import { recheckSession } from "./queries.ts";
+import { recheckSession, RETRY_MS } from "./queries.ts";
 
-const RETRY_MS = 2_000;
 /** Nodes send a heartbeat every ten seconds; a longer silence means a hung node or a lost connection. */
 const SILENCE_MS = 20_000;
 
@@ -33,9 +32,6 @@ function onVisibility(changed: () => void): () => void {
   document.addEventListener("visibilitychange", changed);
   return () => document.removeEventListener("visibilitychange", changed);
 }
-
-const passes = (error: unknown): boolean =>
-  error instanceof ApiError && (error.code === "unreachable" || error.status === 429 || error.status >= 500);
 
 /**
  * Follows a stream unless `input` is null, and resumes after the last event when it breaks. Hidden tabs
@@ -69,7 +65,7 @@ export function useEvents<R extends Route>(
         if (stop.signal.aborted) return;
         recheckSession(error);
         setProblem(error as Error);
-        if (!passes(error)) return stop.abort();
+        if (!isPassing(error)) return stop.abort();
       }
       timer = window.setTimeout(follow, RETRY_MS);
     };

@@ -7,9 +7,14 @@ import {
   useQuery,
   type UseQueryResult,
 } from "@tanstack/react-query";
-import { type Arguments, call, hasCode, type Output, type Route } from "./client.ts";
+import { type Arguments, call, hasCode, isPassing, type Output, type ReadRoute } from "./client.ts";
 
 export const SESSION_KEY = ["session"];
+export const RETRY_MS = 2_000;
+
+/** When to read again. An error such as "The node is starting" must not outlast its cause. */
+export const intervalAfter = (error: unknown, everyMs = Infinity): number | false =>
+  isPassing(error) ? Math.min(everyMs, RETRY_MS) : everyMs !== Infinity && everyMs;
 
 /** Refetches the session after errors that affect the whole console. */
 export function recheckSession(error: unknown): void {
@@ -40,14 +45,14 @@ interface Reading {
 }
 
 /** Cached under `[route, input]`. The request is aborted when nothing shows it any more. */
-export function useApi<R extends Route>(
+export function useApi<R extends ReadRoute>(
   route: R,
   ...[input, { everyMs, enabled = true, keepPrevious = false } = {}]: Arguments<R, Reading>
 ): UseQueryResult<Output<R>> {
   return useQuery<unknown>({
     queryKey: [route, input ?? {}],
     queryFn: ({ signal }) => call(route, ...([input, signal] as Arguments<R, AbortSignal>)),
-    refetchInterval: everyMs ?? false,
+    refetchInterval: ({ state }) => intervalAfter(state.error, everyMs),
     enabled,
     ...(keepPrevious ? { placeholderData: keepPreviousData } : {}),
   }) as UseQueryResult<Output<R>>;

@@ -36,6 +36,10 @@ export function hasRole({ user, grants, channels }: Session, { role, keyspace }:
   return keyspace === undefined ? access.everywhere(role) : access.in(keyspace, role);
 }
 
+/** Whether unlocking would let the user change anything. */
+export const couldWrite = ({ writes, grants, channels = [] }: Session): boolean =>
+  writes !== "never" && [...grants, ...channels].some(({ role }) => role !== "read" && role !== "subscribe");
+
 const refresh = (): Promise<void> => queryClient.invalidateQueries({ queryKey: SESSION_KEY });
 
 export async function logIn(name: string, password: string): Promise<void> {
@@ -44,14 +48,9 @@ export async function logIn(name: string, password: string): Promise<void> {
   await queryClient.resetQueries();
 }
 
+/** Ends all logins of this browser at the nodes. */
 export async function logOut(): Promise<void> {
-  try {
-    await call("POST /v1/console/logout", {}, AbortSignal.timeout(SILENCE_MS));
-  } finally {
-    // Clear the user's data from the tab even if the node is unreachable.
-    sessionStorage.clear();
-    location.reload();
-  }
+  await call("POST /v1/console/logout", {}, AbortSignal.timeout(SILENCE_MS));
 }
 
 export async function allowWrites(allow: boolean): Promise<void> {

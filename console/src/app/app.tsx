@@ -2,7 +2,7 @@
 import { Component, type ReactNode, useEffect, useLayoutEffect, useRef } from "react";
 import { queryClient, SessionContext, useSession, useSessionQuery } from "../api/index.ts";
 import { PAGES } from "../pages.ts";
-import { Button, ErrorNotice, Loaded, Overlays, Page, usePlace } from "../ui/index.ts";
+import { Button, dismissError, ErrorNotice, Loaded, Overlays, Page, usePlace } from "../ui/index.ts";
 import { Login } from "./login.tsx";
 import { Navigation } from "./navigation.tsx";
 import { TopBar, Unreachable } from "./top-bar.tsx";
@@ -52,6 +52,7 @@ function Pages(): ReactNode {
     const moved = before.current.place !== place;
     const focused = document.activeElement?.closest("main, [role=dialog]");
     if (before.current.page !== page || (moved && !focused)) scrollTo(0, 0);
+    if (moved) dismissError();
     if (moved && !focused) main.current!.focus({ preventScroll: true });
     before.current = { page, place };
   }, [page, place]);
@@ -59,7 +60,7 @@ function Pages(): ReactNode {
     <div className="app-body">
       <Navigation current={page} />
       <main ref={main} tabIndex={-1}>
-        <Boundary key={page?.id}>
+        <Boundary key={page?.id} place={place}>
           {page ? (
             <page.component />
           ) : (
@@ -71,9 +72,18 @@ function Pages(): ReactNode {
   );
 }
 
-/** A page that throws leaves the others usable. */
-class Boundary extends Component<{ readonly children: ReactNode }, { error: Error | null }> {
-  override state: { error: Error | null } = { error: null };
+interface Failed {
+  readonly place: string;
+  readonly error: Error | null;
+}
+
+/** A page that throws leaves all other places usable. */
+class Boundary extends Component<{ readonly place: string; readonly children: ReactNode }, Failed> {
+  override state: Failed = { place: this.props.place, error: null };
+
+  static getDerivedStateFromProps({ place }: Pick<Failed, "place">, state: Failed): Failed {
+    return place === state.place ? state : { place, error: null };
+  }
 
   static getDerivedStateFromError(error: Error): { error: Error } {
     return { error };

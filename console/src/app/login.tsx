@@ -1,13 +1,19 @@
 /** The login form. */
 import { useMutation } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
-import { logIn } from "../api/index.ts";
+import { hasCode, logIn, RETRY_MS } from "../api/index.ts";
 import { Button, Field, Notice } from "../ui/index.ts";
 
 export function Login(): ReactNode {
   const [name, setName] = useState("");
   const [password, setPassword] = useState("");
-  const login = useMutation({ mutationFn: () => logIn(name.trim(), password), gcTime: 0 });
+  const login = useMutation({
+    mutationFn: () => logIn(name.trim(), password),
+    gcTime: 0,
+    // A node that is starting answers so.
+    retry: (_count, error) => hasCode(error, "no-leader"),
+    retryDelay: RETRY_MS,
+  });
   return (
     <main className="login" tabIndex={-1}>
       <form
@@ -37,6 +43,9 @@ export function Login(): ReactNode {
           onChange={setPassword}
           isRequired
         />
+        {login.isPending && login.failureReason && (
+          <Notice title={login.failureReason.message}>Trying again…</Notice>
+        )}
         {login.error && <Notice tone="bad" title={login.error.message} />}
         <Button type="submit" variant="primary" isPending={login.isPending}>
           Log in

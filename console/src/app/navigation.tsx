@@ -1,10 +1,27 @@
 /** A column beside the page; on a phone, a strip above it that unfolds. */
 import { type ReactNode, useState } from "react";
-import { logOut, useSession } from "../api/index.ts";
+import { forgetLogin, logOut, useSession } from "../api/index.ts";
 import { type PageEntry, PAGES } from "../pages.ts";
-import { Button, href, notify, setTheme, useTheme } from "../ui/index.ts";
+import { Button, confirm, href, mayReload, setTheme, useTheme } from "../ui/index.ts";
 
 const GROUPS = [...new Set(PAGES.map(({ group }) => group))];
+
+const ONLY_THIS_TAB = {
+  title: "Log out only this tab?",
+  body: "The node does not answer, so your logins in other tabs and at other ports stay valid. Log out there too.",
+  action: "Log out this tab",
+};
+
+async function leave(): Promise<void> {
+  if (!(await mayReload())) return;
+  const isOut = await logOut().then(
+    () => true,
+    () => confirm(ONLY_THIS_TAB),
+  );
+  if (!isOut) return;
+  forgetLogin();
+  location.reload();
+}
 
 export function Navigation({ current }: { readonly current: PageEntry | undefined }): ReactNode {
   const { user, version } = useSession();
@@ -34,7 +51,7 @@ export function Navigation({ current }: { readonly current: PageEntry | undefine
         </Group>
         <Group name={`Kvorum ${version}`}>
           <button onClick={() => setTheme(otherTheme)}>Use {otherTheme} theme</button>
-          {user !== null && <button onClick={() => logOut().catch(notify)}>Log out {user}</button>}
+          {user !== null && <button onClick={() => void leave()}>Log out {user}</button>}
         </Group>
       </div>
     </nav>

@@ -1,16 +1,13 @@
 /** The top bar: the cluster's name, whether writes are allowed, and whether the node answers. */
 import type { ReactNode } from "react";
-import { allowWrites, useSession } from "../api/index.ts";
+import { allowWrites, couldWrite, forgetLogin, useSession } from "../api/index.ts";
 import { Button, formatTime, Notice, notify, unlock, usePlace } from "../ui/index.ts";
 import logo from "./logo.svg";
 
 export function TopBar(): ReactNode {
   const session = useSession();
-  const { name, node, writes, needsLogin, grants, channels = [] } = session;
-  const allowed = writes === "allowed";
-  const couldWrite =
-    writes !== "never" &&
-    [...grants, ...channels].some(({ role }) => role !== "read" && role !== "subscribe");
+  const { name, node, writes, needsLogin } = session;
+  const allowed = writes === "allowed" && couldWrite(session);
   return (
     <div className="top-bar">
       <img src={logo} alt="Kvorum" width={24} height={24} />
@@ -22,7 +19,7 @@ export function TopBar(): ReactNode {
           {allowed ? "Writes allowed" : "Read-only"}
         </span>
       )}
-      {couldWrite && (
+      {couldWrite(session) && (
         <Button small onPress={() => (allowed ? allowWrites(false) : unlock(session)).catch(notify)}>
           {allowed ? "Lock" : "Unlock"}
         </Button>
@@ -37,8 +34,9 @@ export function Unreachable({ sinceMs }: { readonly sinceMs: number }): ReactNod
   const { node, others } = useSession();
   // The links point to the current page at other nodes, so they must update on navigation.
   usePlace();
+  // A logout at another host cannot end this login, so following a link does.
   const links = others.slice(0, MAX_LINKS).map(({ name, url }) => (
-    <a key={name} className="button small" href={url + location.hash}>
+    <a key={name} className="button small" href={url + location.hash} onClick={forgetLogin}>
       Continue at {name}
     </a>
   ));

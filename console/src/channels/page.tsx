@@ -31,7 +31,9 @@ import {
   notify,
   plural,
   useAction,
+  useDraft,
   usePlace,
+  type Work,
 } from "../ui/index.ts";
 import { Messages } from "./messages.tsx";
 
@@ -133,13 +135,16 @@ function Subscriptions(): ReactNode {
   );
 }
 
+const OF_CHANNEL = ["name", "name64", "pattern", "pattern64"];
+
 /** The publish form. Asks for a channel if none is given. */
 function Publish({ channel }: { readonly channel: JsonBytes | null }): ReactNode {
   const [typed, setTyped] = useState("");
   const [message, setMessage] = useState("");
   const { run, refusal, isPending } = useAction({ role: "publish" });
-  const publish = async (): Promise<void> => {
-    const { receivers } = await call("POST /v1/channels/publish", {
+  useDraft(message !== "", OF_CHANNEL);
+  const publish: Work = async (send) => {
+    const { receivers } = await send("POST /v1/channels/publish", {
       body: { channel: channel ?? typed, message },
     });
     notify(`Published to ${plural(receivers, "subscriber")}.`);

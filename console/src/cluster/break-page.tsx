@@ -1,6 +1,6 @@
 /** The fault injection page, available under `kvorum dev`. */
 import { type ReactNode, useEffect } from "react";
-import { call, hasRole, type Input, type Output, useApi, useSession } from "../api/index.ts";
+import { hasRole, type Input, type Output, useApi, useSession } from "../api/index.ts";
 import { useLive } from "../live/use-live.ts";
 import { ActionButton, Badge, Card, Empty, Loaded, Loading, Page } from "../ui/index.ts";
 import { WhatHappened } from "./events.tsx";
@@ -90,7 +90,7 @@ function ProcessCard({
       variant={variant}
       isDisabled={isDisabled}
       aria-label={`${label} ${name}`}
-      run={() => call("POST /v1/dev/faults", { body: { action, node: name } })}
+      run={(send) => send("POST /v1/dev/faults", { body: { action, node: name } })}
     >
       {label}
     </ActionButton>

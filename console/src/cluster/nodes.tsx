@@ -1,7 +1,7 @@
 /** The cluster's nodes, and the detail of one node. */
 import type { ReactNode } from "react";
 import type { MetricsHistory, Series } from "../../../src/server/history/series.ts";
-import { call, useSession } from "../api/index.ts";
+import { useSession } from "../api/index.ts";
 import {
   ActionButton,
   Badge,
@@ -161,8 +161,8 @@ export function NodeDetail({
           <ActionButton
             need={{ role: "admin" }}
             done={maintenance ? "The maintenance has ended." : "The node is not replaced while it is down."}
-            run={() =>
-              call("POST /v1/admin", { body: { type: "node-maintenance", node: name, on: !maintenance } })
+            run={(send) =>
+              send("POST /v1/admin", { body: { type: "node-maintenance", node: name, on: !maintenance } })
             }
           >
             {maintenance ? "End maintenance" : "Begin maintenance"}

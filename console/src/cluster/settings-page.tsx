@@ -2,15 +2,15 @@
 import type { ReactNode } from "react";
 import { call, type Need, type Output, useApi } from "../api/index.ts";
 import { FormButton, REFRESH } from "../listing/index.ts";
-import { ActionButton, Badge, type Column, Field, Loaded, Page, Table } from "../ui/index.ts";
+import { ActionButton, Badge, type Column, Field, Loaded, Page, type Send, Table } from "../ui/index.ts";
 
 type Setting = Output<"GET /v1/settings">[number];
 
 const ADMIN: Need = { role: "admin" };
 
 function Actions({ name, cluster, text, description }: Setting): ReactNode {
-  const change = (value: string | null): Promise<unknown> =>
-    call("POST /v1/admin", { body: { type: "setting-change", name, value } });
+  const change = (value: string | null, send: Send): Promise<unknown> =>
+    send("POST /v1/admin", { body: { type: "setting-change", name, value } });
   return (
     <div className="row">
       <FormButton
@@ -19,14 +19,21 @@ function Actions({ name, cluster, text, description }: Setting): ReactNode {
         need={ADMIN}
         initial={{ value: text }}
         done="It is set for all nodes."
-        submit={({ value }) => change(value)}
+        reread={async () => ({
+          value: (await call("GET /v1/settings")).find((each) => each.name === name)!.text,
+        })}
+        submit={({ value }, send) => change(value, send)}
       >
         {(bind) => (
           <Field label="New value" description={description.replaceAll("`", "")} mono {...bind("value")} />
         )}
       </FormButton>
       {cluster !== null && (
-        <ActionButton need={ADMIN} done="Each node follows its own option." run={() => change(null)}>
+        <ActionButton
+          need={ADMIN}
+          done="Each node follows its own option."
+          run={(send) => change(null, send)}
+        >
           Reset
         </ActionButton>
       )}

@@ -1,6 +1,6 @@
 /** The table of shards, and the detail of one shard. */
 import { type ReactNode, useState } from "react";
-import { call, useApi } from "../api/index.ts";
+import { useApi } from "../api/index.ts";
 import {
   ActionButton,
   Badge,
@@ -114,8 +114,8 @@ export function ShardDetail(props: Props): ReactNode {
           need={{ role: "admin" }}
           isDisabled={role === "unreachable" || shard.leader === null}
           done={`The leadership has moved to ${node}.`}
-          run={() =>
-            call("POST /v1/admin", { body: { type: "transfer-leader", group: shard.group, to: node } })
+          run={(send) =>
+            send("POST /v1/admin", { body: { type: "transfer-leader", group: shard.group, to: node } })
           }
         >
           Move to {node}

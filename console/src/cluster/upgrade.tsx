@@ -1,8 +1,7 @@
 /** An upgrade that is under way or held. */
 import type { ReactNode } from "react";
 import { upgradeText } from "../../../src/node/report/upgrade.ts";
-import { call } from "../api/index.ts";
-import { ActionButton, Notice } from "../ui/index.ts";
+import { ActionButton, Notice, type Work } from "../ui/index.ts";
 import type { Overview } from "./overview.tsx";
 
 const FINISH = {
@@ -12,8 +11,8 @@ const FINISH = {
   danger: true,
 };
 
-const hold = (): Promise<unknown> => call("POST /v1/admin", { body: { type: "upgrade-hold" } });
-const finish = (): Promise<unknown> => call("POST /v1/admin", { body: { type: "upgrade-finish" } });
+const hold: Work = (send) => send("POST /v1/admin", { body: { type: "upgrade-hold" } });
+const finish: Work = (send) => send("POST /v1/admin", { body: { type: "upgrade-finish" } });
 
 export function Upgrade({ upgrade }: { readonly upgrade: Overview["upgrade"] }): ReactNode {
   if (upgrade === undefined || upgrade.state === "none") return null;

@@ -11,7 +11,7 @@ import "./data.css";
 
 export function DataPage(): ReactNode {
   const { keyspace, key, q, view } = useDataPlace();
-  const query = useApi("GET /v1/keyspaces");
+  const query = useApi("GET /v1/keyspaces", {}, { everyMs: 5000 });
   const [isCreating, setCreating] = useState(false);
   const names = query.data?.map(({ name }) => name) ?? [];
   const info = query.data?.find(({ name }) => name === keyspace);

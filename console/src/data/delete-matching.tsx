@@ -1,8 +1,10 @@
-/** Deletes all keys that match the search: a confirmation with their number, then the progress. */
+/**
+ * Deletes the keys that match the search: a confirmation with their number, then the progress. It deletes by
+ * name, so keys that are written after the count stay.
+ */
 import { type ReactNode, useCallback, useEffect, useId, useRef, useState } from "react";
 import { ApiError, call, type Output } from "../api/index.ts";
 import {
-  Badge,
   Button,
   Dialog,
   Field,
@@ -11,29 +13,32 @@ import {
   Notice,
   OpenButton,
   plural,
+  type Send,
   useAction,
 } from "../ui/index.ts";
 import { writing } from "./key/calls.ts";
 import type { DataPlace } from "./place.ts";
 import { scanAnew, ScanControl, useScan } from "./scan.tsx";
-import { type Counts, searchInput, useCounts } from "./searching.ts";
-import { inUrl, labelOf, nameOf } from "./text/bytes.ts";
+import { searchInput } from "./searching.ts";
+import { type Bytes, inUrl, labelOf, nameOf } from "./text/bytes.ts";
 import { patternOf } from "./text/search.ts";
 
-const ROUTE = "POST /v1/keyspaces/{keyspace}/delete-matching";
+const ROUTE = "POST /v1/keyspaces/{keyspace}/delete-named";
 const EXAMPLES = 6;
+const STEP_KEYS = 1000;
+/** Even a keyspace for the smallest values takes a request of this size. */
+const STEP_BYTES = 60_000;
 /** For more keys, the keyspace's name has to be typed. */
 const MAX_UNTYPED_KEYS = 100;
 
 interface Progress {
-  /** As counted before; null if that count was not finished. */
-  readonly total: number | null;
+  readonly keys: readonly Bytes[];
+  /** How many of them are deleted, kept, or were gone already. */
+  readonly handled: number;
   readonly deleted: number;
   readonly kept: number;
   readonly keptExamples: Output<typeof ROUTE>["kept"];
   readonly spentMs: number;
-  /** Undefined at the beginning, null at the end. */
-  readonly cursor: string | null | undefined;
 }
 
 export function DeleteMatching({ place }: { readonly place: DataPlace }): ReactNode {
@@ -54,23 +59,31 @@ interface DeletionProps {
   readonly onClose: () => void;
 }
 
+function nextKeys({ keys, handled }: Progress): readonly Bytes[] {
+  let bytes = 0;
+  return keys.slice(handled, handled + STEP_KEYS).filter((key, at) => {
+    bytes += new TextEncoder().encode(JSON.stringify(key)).length + 1;
+    return at === 0 || bytes <= STEP_BYTES;
+  });
+}
+
 async function deleteStep(
-  { keyspace, q = "", type }: DataPlace,
+  send: Send,
+  { keyspace, type }: DataPlace,
   before: Progress,
 ): Promise<[Progress, ApiError | null]> {
   const began = performance.now();
-  const { deleted, kept, error, cursor } = await call(ROUTE, {
+  const { handled, deleted, kept, error } = await send(ROUTE, {
     params: { keyspace },
-    query: { keyEncoding: "base64url" },
-    body: { match: inUrl(patternOf(q)), type, cursor: before.cursor ?? undefined },
+    body: { keys: nextKeys(before), type },
   });
   const progress = {
-    total: before.total,
+    keys: before.keys,
+    handled: before.handled + handled,
     deleted: before.deleted + deleted,
     kept: before.kept + kept.length,
     keptExamples: [...before.keptExamples, ...kept].slice(0, EXAMPLES),
     spentMs: before.spentMs + performance.now() - began,
-    cursor,
   };
   return [progress, error && new ApiError(200, error)];
 }
@@ -82,12 +95,12 @@ function Deletion({ place, onClose }: DeletionProps): ReactNode {
   // The step under way is not aborted, so that the number of deleted keys stays exact.
   const stop = useCallback((): void => void (goesOn.current = false), []);
   useEffect(() => stop, [stop]);
-  const work = async (from: Progress): Promise<void> => {
+  const work = async (send: Send, from: Progress): Promise<void> => {
     let now = from;
     setProgress(now);
     try {
-      while (goesOn.current && now.cursor !== null) {
-        const [next, error] = await deleteStep(place, now);
+      while (goesOn.current && now.handled < now.keys.length) {
+        const [next, error] = await deleteStep(send, place, now);
         setProgress((now = next));
         if (error !== null) throw error;
       }
@@ -97,13 +110,13 @@ function Deletion({ place, onClose }: DeletionProps): ReactNode {
   };
   const begin = (from: Progress): void => {
     goesOn.current = true;
-    void run(() => work(from));
+    void run((send) => work(send, from));
   };
   if (progress === null) {
-    const fresh = { deleted: 0, kept: 0, keptExamples: [], spentMs: 0, cursor: undefined };
-    return <Preview place={place} onClose={onClose} onAgree={(total) => begin({ ...fresh, total })} />;
+    const fresh = { handled: 0, deleted: 0, kept: 0, keptExamples: [], spentMs: 0 };
+    return <Preview place={place} onClose={onClose} onAgree={(keys) => begin({ ...fresh, keys })} />;
   }
-  const isDone = progress.cursor === null;
+  const isDone = progress.handled === progress.keys.length;
   const action = (
     <Button
       variant={isPending ? "primary" : "danger"}
@@ -135,44 +148,32 @@ function Scope({ place: { keyspace, q = "", type } }: Pick<DeletionProps, "place
   );
 }
 
-const amountOf = ({ scan, total }: Counts): string =>
-  `${scan.state === "done" ? "" : "at least "}${plural(total, "key")}`;
-
 function Preview({
   place,
   onClose,
   onAgree,
-}: DeletionProps & { readonly onAgree: (total: number | null) => void }): ReactNode {
-  const owner = useId();
-  const counts = useCounts(place, undefined, owner);
-  const first = useScan({
-    key: ["examples", owner],
-    step(cursor, signal) {
-      const { params, query } = searchInput(place, cursor);
-      return call(
-        "GET /v1/keyspaces/{keyspace}/search",
-        { params, query: { ...query, limit: String(EXAMPLES) } },
-        signal,
-      );
-    },
-    isEnough: (steps) => steps.flatMap(({ keys }) => keys).length >= EXAMPLES,
+}: DeletionProps & { readonly onAgree: (keys: readonly Bytes[]) => void }): ReactNode {
+  const scan = useScan({
+    key: ["names", useId()],
+    isFrozen: true,
+    step: (cursor, signal) => call("GET /v1/keyspaces/{keyspace}/names", searchInput(place, cursor), signal),
   });
-  const examples = first.steps.flatMap(({ keys }) => keys).slice(0, EXAMPLES);
+  const total = scan.steps.reduce((sum, { keys }) => sum + keys.length, 0);
+  const examples = scan.steps.flatMap(({ keys }) => keys.slice(0, EXAMPLES)).slice(0, EXAMPLES);
   const [typed, setTyped] = useState("");
-  const { scan, total } = counts;
   const isCounted = scan.state === "done";
   const asksName = scan.state === "stopped" || total > MAX_UNTYPED_KEYS;
   const mayBegin = scan.state !== "running" && total > 0 && (!asksName || typed === place.keyspace);
   const agree = (
     <Button type="submit" variant="danger" isDisabled={!mayBegin}>
-      Delete {amountOf(counts)}
+      Delete {plural(total, "key")}
     </Button>
   );
   return (
     <Dialog
       title="Delete the matching keys?"
       onClose={onClose}
-      onSubmit={() => mayBegin && onAgree(isCounted ? total : null)}
+      onSubmit={() => mayBegin && onAgree(scan.steps.flatMap(({ keys }) => keys))}
       actions={agree}
     >
       <Scope place={place} />
@@ -183,12 +184,11 @@ function Preview({
         </strong>
         <ScanControl scan={scan} doing="counting" />
       </div>
-      {first.error && <ScanControl scan={first} doing="searching" />}
       {examples.length > 0 && (
         <ul className="data-examples" aria-label="The first of them">
-          {examples.map(({ key, type }) => (
+          {examples.map((key) => (
             <li key={inUrl(key)}>
-              <code>{labelOf(key)}</code> <Badge tone={type === "string" ? "neutral" : "info"}>{type}</Badge>
+              <code>{labelOf(key)}</code>
             </li>
           ))}
           {total > examples.length && (
@@ -198,7 +198,8 @@ function Preview({
       )}
       {total > 0 && (
         <p className="muted">
-          This cannot be undone. Matching queues and locks go too; ledgers, and directories in use, are kept.
+          This cannot be undone. Only the keys counted here are deleted. Matching queues and locks go too;
+          ledgers, and directories in use, are kept.
         </p>
       )}
       {asksName && (
@@ -215,25 +216,25 @@ function Outcome({
   readonly progress: Progress;
   readonly isRunning: boolean;
 }): ReactNode {
-  const { total, deleted, kept, keptExamples, spentMs, cursor } = progress;
-  const seen = deleted + kept;
-  const share = cursor === null ? 1 : total === null ? undefined : Math.min(seen / total, 1);
-  const leftMs =
-    isRunning && share !== undefined && share > 0 && share < 1 ? spentMs / share - spentMs : null;
+  const { keys, handled, deleted, kept, keptExamples, spentMs } = progress;
+  const total = keys.length;
+  // Keys behind a failed one may be deleted before they count as handled.
+  const gone = handled - deleted - kept;
+  const share = handled / total;
+  const leftMs = isRunning && share > 0 && share < 1 ? spentMs / share - spentMs : null;
   return (
     <>
-      {(isRunning || share !== undefined) && <progress aria-label="Deletion" value={share} />}
+      <progress aria-label="Deletion" value={share} />
       <div className="data-spread">
         <strong role="status" aria-busy={isRunning}>
-          {cursor === null || total === null || deleted > total
-            ? plural(deleted, "key")
-            : `${formatCount(deleted)} of ${plural(total, "key")}`}{" "}
+          {handled === total ? plural(deleted, "key") : `${formatCount(deleted)} of ${plural(total, "key")}`}{" "}
           deleted
         </strong>
         {leftMs !== null && (
           <span className="muted">about {formatDuration(Math.ceil(leftMs / 1000) * 1000)} left</span>
         )}
       </div>
+      {gone > 0 && <p className="muted">{plural(gone, "key was", "keys were")} gone already.</p>}
       {kept > 0 && (
         <Notice tone="warn" title={`${plural(kept, "protected key")} kept`}>
           {keptExamples.map(({ key, reason }) => (

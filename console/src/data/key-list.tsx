@@ -1,9 +1,9 @@
 /** Searches a keyspace: counts the matching keys, and shows them as a tree or a paged list. */
 import { type ReactNode, useEffect, useState } from "react";
 import { call, useApi } from "../api/index.ts";
-import { Button, Field, formatCount, navigate, Pager, plural, Select } from "../ui/index.ts";
+import { Button, Field, formatCount, formatTime, navigate, Pager, plural, Select } from "../ui/index.ts";
 import { DeleteMatching } from "./delete-matching.tsx";
-import { KeyRow, NoKeys, onArrow } from "./key-row.tsx";
+import { foundIn, KeyRow, NoKeys, onArrow } from "./key-row.tsx";
 import { KeyTree } from "./key-tree.tsx";
 import { dataHref, TYPES, useDataPlace } from "./place.ts";
 import { scanAnew, ScanControl, useScan } from "./scan.tsx";
@@ -112,6 +112,7 @@ function Total({ counts: { scan, total } }: { readonly counts: Counts }): ReactN
         <strong role="status" aria-busy={scan.state === "running"}>
           {summary}
         </strong>
+        {scan.steps[0] && <small className="muted">at {formatTime(scan.steps[0].at)}</small>}
         {place.q !== "" && (
           <a href={dataHref({ ...place, q: parent })}>{parent === "" ? "All keys" : `Up to ${parent}`}</a>
         )}
@@ -159,7 +160,7 @@ function Keys(): ReactNode {
     step: (cursor, signal) => call("GET /v1/keyspaces/{keyspace}/search", searchInput(place, cursor), signal),
     isEnough: (steps) => steps.flatMap(({ keys }) => keys).length >= PAGE_KEYS,
   });
-  const keys = scan.steps.flatMap((step) => step.keys);
+  const keys = scan.steps.flatMap(foundIn);
   return (
     <>
       {keys.length > 0 && (

@@ -2,7 +2,7 @@
 import { type KeyboardEvent, type ReactNode, useState } from "react";
 import { call } from "../api/index.ts";
 import { formatCount, plural } from "../ui/index.ts";
-import { KeyRow, NoKeys, onArrow } from "./key-row.tsx";
+import { foundIn, KeyRow, NoKeys, onArrow } from "./key-row.tsx";
 import { dataHref, useDataPlace } from "./place.ts";
 import { ScanControl, useScan } from "./scan.tsx";
 import { type Counts, PAGE_KEYS, searchInput, useCounts } from "./searching.ts";
@@ -40,7 +40,10 @@ function Level({ q, counts, shown, depth }: LevelProps): ReactNode {
   });
   const rest = (name: Bytes): string => labelOf(fromBinary(binaryOf(name).slice(shown)));
   // Page by page, so that more entries appear below the ones in sight.
-  const rows = scan.steps.flatMap(({ folders, keys }) => [...folders.map((folder) => ({ folder })), ...keys]);
+  const rows = scan.steps.flatMap((step) => [
+    ...step.folders.map((folder) => ({ folder })),
+    ...foundIn(step),
+  ]);
   return (
     <>
       {rows.map((row, index) => {

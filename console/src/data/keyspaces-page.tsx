@@ -8,7 +8,7 @@ import {
   type Replication,
   ALL_REPLICATIONS,
 } from "../../../src/core/replication/replications.ts";
-import { call, type Need, useApi, useSession } from "../api/index.ts";
+import { type Need, useApi, useSession } from "../api/index.ts";
 import { ScaleButton } from "./scale.tsx";
 import {
   ActionButton,
@@ -23,6 +23,7 @@ import {
   Page,
   Select,
   Table,
+  type Work,
   WriteDialog,
 } from "../ui/index.ts";
 import { dataHref } from "./place.ts";
@@ -125,7 +126,7 @@ function Drop({ name, keepsData }: { readonly name: string; readonly keepsData: 
         danger: true,
         typed: name,
       }}
-      run={() => call("POST /v1/admin", { body: { type: "keyspace-drop", name } })}
+      run={(send) => send("POST /v1/admin", { body: { type: "keyspace-drop", name } })}
       done={`Dropped ${name}.`}
     >
       Drop
@@ -158,7 +159,7 @@ function NewKeyspace({ need, onClose }: { readonly need: Need; readonly onClose:
     { params: { keyspace: "default" }, query: { prefix: `${spec.name}:`, limit: "1" } },
     { enabled: spec.name !== "" },
   );
-  const write = (): Promise<unknown> => call("POST /v1/admin", { body: { type: "keyspace-create", spec } });
+  const write: Work = (send) => send("POST /v1/admin", { body: { type: "keyspace-create", spec } });
   return (
     <WriteDialog
       title="New keyspace"

@@ -1,7 +1,7 @@
 /** The URL parameters of the Data page. */
 import { href, usePlace } from "../ui/index.ts";
 import type { KeyType } from "./key/calls.ts";
-import { type Bytes, fromBinary } from "./text/bytes.ts";
+import { type Bytes, fromQuery, inQuery } from "./text/bytes.ts";
 
 export const EDITED_TYPES = ["string", "hash", "list", "set", "zset", "stream"] as const;
 export type EditedType = (typeof EDITED_TYPES)[number];
@@ -28,18 +28,16 @@ export const dataHref = ({ keyspace, q, type, key, view }: DataPlace, page = "da
     q: q || undefined,
     type,
     view,
-    ...(typeof key === "object" ? { key64: key.base64 } : { key }),
+    ...(key !== undefined && inQuery("key", key)),
   });
 
 export function useDataPlace(): Required<DataPlace> {
   const { query } = usePlace();
-  const key64 = query.get("key64") ?? "";
-  const isBinary = /^[A-Za-z\d+/]+={0,2}$/.test(key64) && key64.length % 4 === 0;
   return {
     keyspace: query.get("keyspace") ?? "default",
     q: query.get("q") ?? "",
     type: TYPES.find((type) => type === query.get("type")),
     view: query.get("view") === "list" ? "list" : undefined,
-    key: isBinary ? fromBinary(atob(key64)) : (query.get("key") ?? undefined),
+    key: fromQuery(query, "key") ?? undefined,
   };
 }

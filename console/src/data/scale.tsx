@@ -2,8 +2,8 @@
 import { type ReactNode, useState } from "react";
 import { ACROSS_SHARDS } from "../../../src/core/text/across-shards.ts";
 import { isExternal, type Replication } from "../../../src/core/replication/replications.ts";
-import { call, type Output } from "../api/index.ts";
-import { Field, Notice, OpenButton, WriteDialog } from "../ui/index.ts";
+import { type Output } from "../api/index.ts";
+import { Field, Notice, OpenButton, type Work, WriteDialog } from "../ui/index.ts";
 
 interface Props {
   readonly keyspace: Output<"GET /v1/keyspaces">[number];
@@ -38,13 +38,13 @@ function ScaleDialog({ keyspace, onClose }: Props & { readonly onClose: () => vo
   const [replicas, setReplicas] = useState<string | null>(null);
   const [shards, setShards] = useState<string | null>(null);
   const { name } = keyspace;
-  const write = async (): Promise<void> => {
+  const write: Work = async (send) => {
     if (replicas === null && shards === null) throw new Error("Change the replicas or the shards first.");
     const numbers = {
       ...(replicas !== null && { replicas: Number(replicas) }),
       ...(shards !== null && { shards: shards === "auto" ? ("auto" as const) : Number(shards) }),
     };
-    await call("POST /v1/admin", { body: { type: "keyspace-alter", name, limits: {}, ...numbers } });
+    await send("POST /v1/admin", { body: { type: "keyspace-alter", name, limits: {}, ...numbers } });
   };
   const risk = RISKS[Number(replicas)];
   return (

@@ -1,7 +1,7 @@
 /** Scans as a series of bounded requests, so that the node stops working as soon as the page stops asking. */
 import { useInfiniteQuery } from "@tanstack/react-query";
 import { type ReactNode, useEffect, useState } from "react";
-import { queryClient } from "../api/index.ts";
+import { intervalAfter, queryClient } from "../api/index.ts";
 import { Button, ErrorNotice } from "../ui/index.ts";
 
 /** After this many steps, a scan pauses until the user continues it. */
@@ -19,12 +19,15 @@ interface Scanning<T> {
   readonly step: (cursor: string | undefined, signal: AbortSignal) => Promise<T>;
   readonly isEnough?: (steps: readonly T[]) => boolean;
   readonly everyMs?: number;
+  /** Its steps are never read again, and are dropped with the component. */
+  readonly isFrozen?: boolean;
   /** Steps before the first pause, for a scan that the user did not request. */
   readonly firstSteps?: number;
 }
 
 export interface Scan<T> {
-  readonly steps: readonly T[];
+  /** `at`: when the step was read, by the browser's clock. */
+  readonly steps: readonly (T & { readonly at: number })[];
   readonly state: "running" | "stopped" | "done";
   /** The cursor of the next page, once the scan is done. */
   readonly next: string | null;
@@ -42,6 +45,7 @@ export function useScan<T extends Step>({
   step,
   isEnough,
   everyMs,
+  isFrozen = false,
   firstSteps = STEPS_UNASKED,
 }: Scanning<T>): Scan<T> {
   const queryKey = ["scan", ...key, from];
@@ -50,13 +54,17 @@ export function useScan<T extends Step>({
   const allowed = budget.id === id ? budget.steps : firstSteps;
   const { data, error, isFetching, hasNextPage, fetchNextPage, refetch } = useInfiniteQuery({
     queryKey,
-    queryFn: ({ pageParam, signal }) => step(pageParam || undefined, signal),
+    queryFn: async ({ pageParam, signal }) => ({
+      ...(await step(pageParam || undefined, signal)),
+      at: Date.now(),
+    }),
     initialPageParam: from ?? "",
-    getNextPageParam: (last: T) => last.cursor,
+    getNextPageParam: (last: Step) => last.cursor,
     enabled: allowed > 0,
-    staleTime: (query) => (isLong(query) && everyMs === undefined ? "static" : 0),
-    refetchInterval: (query) => (isLong(query) ? false : (everyMs ?? false)),
-    gcTime: 60_000,
+    staleTime: (query) => (isFrozen || (isLong(query) && everyMs === undefined) ? "static" : 0),
+    refetchInterval: (query) =>
+      !isFrozen && intervalAfter(query.state.error, isLong(query) ? undefined : everyMs),
+    gcTime: isFrozen ? 0 : 60_000,
   });
   const steps = data?.pages ?? [];
   const isDone = steps.length > 0 && (!hasNextPage || isEnough?.(steps) === true);
@@ -83,6 +91,17 @@ export function useScan<T extends Step>({
 /** Repeats short scans only. Resolves when the page has the results. */
 export const refresh = (what: "keys" | "prefixes" | "contents"): Promise<void> =>
   queryClient.invalidateQueries({ queryKey: ["scan", what] });
+
+/** After a key has come or gone: repeats the lists and counts in sight, however long, and forgets the others. */
+export function rescan(): void {
+  const cache = queryClient.getQueryCache();
+  for (const what of ["keys", "prefixes"])
+    for (const query of cache.findAll({ queryKey: ["scan", what] })) {
+      if (query.getObserversCount() === 0) cache.remove(query);
+      // The query keeps its error for the page to show.
+      else if (query.isActive()) query.fetch(undefined, { cancelRefetch: true }).catch(() => undefined);
+    }
+}
 
 export const isScanning = (what: "keys"): boolean => queryClient.isFetching({ queryKey: ["scan", what] }) > 0;
 

@@ -25,10 +25,10 @@ export interface Counts {
   readonly unfinished: string | undefined;
 }
 
-/** `firstSteps`: of about 40,000 keys each, before it pauses. `owner` keeps it apart from earlier counts. */
-export function useCounts(place: DataPlace, firstSteps?: number, owner?: string): Counts {
+/** `firstSteps`: of about 40,000 keys each, before it pauses. */
+export function useCounts(place: DataPlace, firstSteps?: number): Counts {
   const scan = useScan({
-    key: ["prefixes", searchInput(place), owner],
+    key: ["prefixes", searchInput(place)],
     ...(firstSteps !== undefined && { firstSteps }),
     step: (cursor, signal) =>
       call("GET /v1/keyspaces/{keyspace}/prefixes", searchInput(place, cursor), signal),

@@ -94,9 +94,7 @@ function Ledger({ heading, at, need }: Keyed): ReactNode {
       need={need}
       initial={{ data: "" }}
       done="The entry is appended."
-      submit={(body, headers) =>
-        call("POST /v1/keyspaces/{keyspace}/ledgers/{key}/append", { ...at, headers, body })
-      }
+      submit={(body, send) => send("POST /v1/keyspaces/{keyspace}/ledgers/{key}/append", { ...at, body })}
     >
       {(bind) => (
         <Field

@@ -144,6 +144,32 @@ function namesOf(keyspace: string, key: JsonBytes, implied?: string): Omit<Keyed
     : { title: whole, description: `In the keyspace ${keyspace}` };
 }
 
+/** Filters by the names that the list shows, in which the keyspace stands for the key `implied`. */
+function byName<Row extends { readonly key: JsonBytes }>(
+  list: Lister<Row>,
+  prefix: string,
+  implied?: string,
+): Lister<Row> {
+  return async ({ params, query }, signal) => {
+    const read = (start: string, cursor: string | undefined): Promise<Rows<Row>> => {
+      // Stale reads need no majority, and let idle shards stay quiesced.
+      const filtered = { ...query, cursor, prefix: start, consistency: "stale" };
+      return list({ params, query: filtered }, signal);
+    };
+    const page = await read(prefix, query.cursor);
+    if (implied === undefined || prefix === "") return page;
+    const rows = page.rows.filter(({ key }) => key !== implied);
+    if (query.cursor !== undefined || !params.keyspace.startsWith(prefix)) return { ...page, rows };
+    for (let from: string | null | undefined; from !== null;) {
+      const candidates: Rows<Row> = await read(implied, from);
+      const found = candidates.rows.find(({ key }) => key === implied);
+      if (found !== undefined) return { ...page, rows: [found, ...rows] };
+      from = candidates.cursor;
+    }
+    return { ...page, rows };
+  };
+}
+
 /** The keys of one type, or with `?keyspace=…&key=…` one of them. */
 export function KeyedPage<Row extends { readonly key: JsonBytes }>({
   subject,
@@ -155,8 +181,7 @@ export function KeyedPage<Row extends { readonly key: JsonBytes }>({
 }: KeyedPageProps<Row>): ReactNode {
   const { query } = usePlace();
   const [key, keyspace] = [fromQuery(query, "key"), query.get("keyspace") ?? "default"];
-  // Stale reads need no majority, and let idle shards stay quiesced.
-  const filter = { prefix: query.get("prefix") ?? "", consistency: "stale" };
+  const prefix = query.get("prefix") ?? "";
   const link = (row: Placed<Row>): ReactNode => (
     <a href={href([subject.id], { keyspace: row.keyspace, ...inQuery("key", row.key) })}>
       <Line value={row.key === implied ? row.keyspace : row.key} />
@@ -167,10 +192,10 @@ export function KeyedPage<Row extends { readonly key: JsonBytes }>({
       {key === null ? (
         <KeyspaceList<Row>
           subject={subject}
-          list={(input, signal) => list({ ...input, query: { ...input.query, ...filter } }, signal)}
+          list={byName(list, prefix, implied)}
           columns={[{ header: "Name", cell: link }, ...columns]}
           nameOf={(row) => row.key}
-          prefix={filter.prefix}
+          prefix={prefix}
           above={above}
         />
       ) : (

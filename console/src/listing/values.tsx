@@ -5,21 +5,12 @@ import type { Bytes } from "../data/text/bytes.ts";
 import { isJsonDocument, type JsonLine } from "../data/text/json.ts";
 import { formatCount } from "../ui/index.ts";
 
-export { inUrl as base64url } from "../data/text/bytes.ts";
+export { fromQuery, inQuery, inUrl as base64url } from "../data/text/bytes.ts";
 export type JsonBytes = Bytes;
 
 const LINE_CHARACTERS = 80;
 const BLOCK_CHARACTERS = 20_000;
 const MAX_JSON_CHARACTERS = 256 * 1024;
-
-/** In a link, a name that is not text goes into the parameter with the suffix 64. */
-export const inQuery = (parameter: string, name: JsonBytes): Record<string, string> =>
-  typeof name === "string" ? { [parameter]: name } : { [`${parameter}64`]: name.base64 };
-
-export function fromQuery(query: URLSearchParams, parameter: string): JsonBytes | null {
-  const base64 = query.get(`${parameter}64`);
-  return base64 === null ? query.get(parameter) : { base64 };
-}
 
 function textOf(value: JsonBytes, most: number): string {
   if (typeof value === "string") return value.slice(0, most + 1);

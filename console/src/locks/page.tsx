@@ -24,6 +24,7 @@ import {
   notify,
   plural,
   Table,
+  type Work,
 } from "../ui/index.ts";
 
 type Listed = Output<"GET /v1/keyspaces/{keyspace}/locks">["locks"][number];
@@ -109,8 +110,8 @@ function Lock(lock: Keyed): ReactNode {
 
 /** Revokes by token, so that it never affects a later holder. */
 function Break({ at, need, holder: { owner, token } }: Keyed & { readonly holder: Holder }): ReactNode {
-  const run = async (): Promise<void> => {
-    const { released } = await call("POST /v1/keyspaces/{keyspace}/locks/{key}/release", {
+  const run: Work = async (send) => {
+    const { released } = await send("POST /v1/keyspaces/{keyspace}/locks/{key}/release", {
       ...at,
       body: { token },
     });

@@ -1,6 +1,6 @@
 /** Calls a method of a served object, and shows the result. */
 import { type ReactNode, useEffect, useRef, useState } from "react";
-import { eventParser, hasCode, type Input, request } from "../api/index.ts";
+import { eventParser, type Input } from "../api/index.ts";
 import { Block, FormButton } from "../listing/index.ts";
 import { Card, Field } from "../ui/index.ts";
 import { valueLines } from "./value-text.ts";
@@ -51,8 +51,6 @@ async function showStream(response: Response, show: (text: string) => void): Pro
 
 export function CallMethod(input: Pick<Input<typeof CALL>, "params" | "query">): ReactNode {
   const [last, setLast] = useState<{ readonly method: string; readonly text: string } | null>(null);
-  // An object keeps a method's error under its key, so another try needs a new key.
-  const errors = useRef(0);
   const reading = useRef<AbortController | null>(null);
   useEffect(() => () => reading.current?.abort(), []);
   const button = (
@@ -60,26 +58,20 @@ export function CallMethod(input: Pick<Input<typeof CALL>, "params" | "query">):
       label="Call method"
       need={{ role: "call", keyspace: input.params.keyspace }}
       initial={{ method: "", args: "", visitor: "" }}
-      submit={async ({ method, args, visitor }, once) => {
+      submit={async ({ method, args, visitor }, send) => {
         const body = {
           method: method.trim(),
           args: argumentsOf(args),
           ...(visitor.trim() !== "" && { visitor: visitorOf(visitor.trim()) }),
         };
-        const headers = { "idempotency-key": `${once["idempotency-key"]}-${errors.current}` };
-        try {
-          reading.current?.abort();
-          const { signal } = (reading.current = new AbortController());
-          const response = await request(CALL, { ...input, headers, body }, signal);
-          const show = (text: string): void =>
-            signal.aborted ? undefined : setLast({ method: body.method, text });
-          if (response.headers.get("content-type")?.startsWith("text/event-stream"))
-            void showStream(response, show);
-          else show(textOf((await response.json()) as End));
-        } catch (error) {
-          if (hasCode(error, "method-threw")) errors.current++;
-          throw error;
-        }
+        reading.current?.abort();
+        const { signal } = (reading.current = new AbortController());
+        const response = await send.raw(CALL, { ...input, body }, signal);
+        const show = (text: string): void =>
+          signal.aborted ? undefined : setLast({ method: body.method, text });
+        if (response.headers.get("content-type")?.startsWith("text/event-stream"))
+          void showStream(response, show);
+        else show(textOf((await response.json()) as End));
       }}
     >
       {(bind) => (

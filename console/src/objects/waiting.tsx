@@ -2,50 +2,57 @@
 import type { ReactNode } from "react";
 import type { Action } from "../../../src/api/objects/waiting.ts";
 import { formatAge } from "../../../src/core/text/quantities.ts";
-import { call, type Output, useApi } from "../api/index.ts";
+import { type Output, useApi } from "../api/index.ts";
 import { Line, REFRESH } from "../listing/index.ts";
-import { ActionButton, Card, type Column, href, Notice, notify, plural, Table } from "../ui/index.ts";
+import {
+  ActionButton,
+  Card,
+  type Column,
+  href,
+  Notice,
+  notify,
+  plural,
+  Table,
+  type Work,
+} from "../ui/index.ts";
 
 const WAITING = "GET /v1/keyspaces/{keyspace}/waiting-work";
 
 type Row = Output<typeof WAITING>["objects"][number]["work"][number] & { readonly object: string };
 
-const DISCARD = {
-  title: "Discard this work?",
-  body:
-    "Background work or a timer is cancelled, also a timer that repeats. " +
-    "A message is not delivered, and a trigger skips its row. This cannot be undone.",
-  action: "Discard",
-};
-const DISCARD_ALL = {
-  ...DISCARD,
-  body: `${DISCARD.body} The messages that wait behind these are discarded too.`,
-};
+const DISCARDING =
+  "Background work or a timer is cancelled, also a timer that repeats. " +
+  "A message is not delivered, and a trigger skips its row. This cannot be undone.";
 
 interface ButtonProps {
   readonly keyspace: string;
-  readonly objects: readonly string[];
-  /** Default: all of their waiting work. */
-  readonly id?: string;
+  /** The work that the buttons concern. What begins to wait later is left alone. */
+  readonly rows: readonly Row[];
+  readonly suffix?: string;
 }
 
-function Buttons({ keyspace, objects, id }: ButtonProps): ReactNode {
-  const run = (action: Action) => async (): Promise<void> => {
-    let done = 0;
-    for (const object of objects) {
-      const input = { params: { keyspace }, body: { object, ...(id !== undefined && { ids: [id] }) } };
-      done += (await call(`POST /v1/keyspaces/{keyspace}/waiting-work/${action}`, input)).done;
-    }
-    notify(`${action === "retry" ? "Retried" : "Discarded"} ${plural(done, "task")}.`);
-  };
+function Buttons({ keyspace, rows, suffix = "" }: ButtonProps): ReactNode {
+  const run =
+    (action: Action): Work =>
+    async (send) => {
+      let done = 0;
+      for (const object of new Set(rows.map((row) => row.object))) {
+        const ids = rows.flatMap((row) => (row.object === object ? (row.id ?? []) : []));
+        const input = { params: { keyspace }, body: { object, ids } };
+        done += (await send(`POST /v1/keyspaces/{keyspace}/waiting-work/${action}`, input)).done;
+      }
+      notify(`${action === "retry" ? "Retried" : "Discarded"} ${plural(done, "task")}.`);
+    };
   const need = { role: "write", keyspace } as const;
+  const count = rows.filter(({ id }) => id !== null).length;
+  const question = { title: `Discard ${plural(count, "task")}?`, body: DISCARDING, action: "Discard" };
   return (
     <div className="row">
       <ActionButton need={need} run={run("retry")}>
-        {id === undefined ? "Retry all" : "Retry"}
+        Retry{suffix}
       </ActionButton>
-      <ActionButton need={need} run={run("discard")} confirm={id === undefined ? DISCARD_ALL : DISCARD}>
-        {id === undefined ? "Discard all" : "Discard"}
+      <ActionButton need={need} run={run("discard")} confirm={question} isDisabled={count === 0}>
+        Discard{suffix}
       </ActionButton>
     </div>
   );
@@ -73,7 +80,7 @@ const columnsOf = (keyspace: string): Column<Row>[] => [
   { header: "Waiting for", end: true, cell: ({ ageMilliseconds }) => formatAge(ageMilliseconds) },
   {
     header: "Actions",
-    cell: ({ object, id }) => id !== null && <Buttons keyspace={keyspace} objects={[object]} id={id} />,
+    cell: (row) => row.id !== null && <Buttons keyspace={keyspace} rows={[row]} />,
   },
 ];
 
@@ -101,7 +108,7 @@ export function WaitingWork({
     <Card
       title={title}
       description={`These tasks fail or are overdue.${isCut ? " More appear once they are done." : ""}`}
-      actions={<Buttons keyspace={keyspace} objects={data.objects.map(({ name }) => name)} />}
+      actions={<Buttons keyspace={keyspace} rows={rows} suffix=" these" />}
     >
       <Table<Row>
         label={title}

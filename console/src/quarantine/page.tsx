@@ -2,7 +2,7 @@
 import type { ReactNode } from "react";
 import type { Incident } from "../../../src/api/quarantine.ts";
 import { describeHarm } from "../../../src/node/catalog/quarantine/cases.ts";
-import { call, hasRole, type Output, useApi, useSession } from "../api/index.ts";
+import { hasRole, type Output, useApi, useSession } from "../api/index.ts";
 import {
   DetailPage,
   Frame,
@@ -190,7 +190,7 @@ function Decision({
       need={{ role: "admin" }}
       confirm={{ ...question, danger: true }}
       done={done}
-      run={() => call("POST /v1/admin", { body: { type: `quarantine-${verb}`, fingerprint } })}
+      run={(send) => send("POST /v1/admin", { body: { type: `quarantine-${verb}`, fingerprint } })}
     >
       {question.action}
     </ActionButton>

@@ -1,7 +1,7 @@
 /** The jobs of a queue in one state. */
 import type { ReactNode } from "react";
 import type { JobState } from "../../../src/api/types/queue/limits.ts";
-import { call, type Output, useApi } from "../api/index.ts";
+import { call, hasCode, type Output, useApi } from "../api/index.ts";
 import {
   asking,
   base64url,
@@ -28,6 +28,7 @@ import {
   formatTime,
   Loaded,
   notify,
+  type Work,
 } from "../ui/index.ts";
 
 type Job = Output<"GET /v1/keyspaces/{keyspace}/queues/{key}/jobs/{id}">;
@@ -100,17 +101,21 @@ function JobDialog({
   close,
 }: Keyed & { readonly id: string; readonly close: () => void }): ReactNode {
   const input = { ...at, params: { ...at.params, id: base64url(id) } };
-  const query = useApi("GET /v1/keyspaces/{keyspace}/queues/{key}/jobs/{id}", input, REFRESH);
-  const retry = async (): Promise<void> => {
-    const { done } = await call("POST /v1/keyspaces/{keyspace}/queues/{key}/retry", {
+  const read = useApi("GET /v1/keyspaces/{keyspace}/queues/{key}/jobs/{id}", input, REFRESH);
+  const query = hasCode(read.error, "unknown-job") ? { data: undefined, error: read.error } : read;
+  const retry: Work = async (send) => {
+    const { done } = await send("POST /v1/keyspaces/{keyspace}/queues/{key}/retry", {
       ...at,
       body: { ids: [id] },
     });
     notify(done === 0 ? "The job is no longer dead." : "The job starts over.");
     close();
   };
-  const remove = (): Promise<void> =>
-    call("DELETE /v1/keyspaces/{keyspace}/queues/{key}/jobs/{id}", input).then(close);
+  const remove: Work = async (send) => {
+    const { deleted } = await send("DELETE /v1/keyspaces/{keyspace}/queues/{key}/jobs/{id}", input);
+    notify(deleted ? "The job is removed." : "The job was gone already.");
+    close();
+  };
   const question = {
     title: `Remove job ${lineOf(id)}?`,
     body: query.data?.holdsGroup
@@ -121,7 +126,7 @@ function JobDialog({
   };
   const actions = query.data && (
     <>
-      <ActionButton need={need} run={remove} confirm={question} done="The job is removed.">
+      <ActionButton need={need} run={remove} confirm={question}>
         Remove
       </ActionButton>
       {query.data.state === "dead" && (

@@ -1,7 +1,7 @@
 /** The Queues page: the list of queues, and the detail of one. */
 import type { ReactNode } from "react";
 import { JOB_STATES } from "../../../src/api/types/queue/limits.ts";
-import { call, type Output, useApi } from "../api/index.ts";
+import { call, hasCode, type Output, useApi } from "../api/index.ts";
 import {
   counted,
   DetailPage,
@@ -16,6 +16,7 @@ import {
   Badge,
   Card,
   type Column,
+  Empty,
   Facts,
   formatCount,
   formatDuration,
@@ -98,40 +99,51 @@ const factsOf = (stats: Stats): Record<string, ReactNode> => ({
 
 function Queue(queue: Keyed): ReactNode {
   const query = useApi("GET /v1/keyspaces/{keyspace}/queues/{key}", queue.at, REFRESH);
+  // The statistics of a queue that does not exist are those of an empty one.
+  const isMissing = hasCode(
+    useApi("GET /v1/keyspaces/{keyspace}/keys/{key}/contents", queue.at, REFRESH).error,
+    "no-such-key",
+  );
   const [wanted, setState] = useParameter("state");
   const state = JOB_STATES.find((each) => each === wanted) ?? "waiting";
   const actions = query.data && (
     <>
-      <RetryAll {...queue} dead={query.data.dead} />
-      <PauseOrResume {...queue} paused={query.data.paused} />
+      {!isMissing && <RetryAll {...queue} dead={query.data.dead} />}
+      {!isMissing && <PauseOrResume {...queue} paused={query.data.paused} />}
       <AddJob {...queue} />
     </>
   );
   return (
     <DetailPage {...queue.heading} actions={actions}>
       <Loaded query={query}>
-        {(stats) => (
-          <>
+        {(stats) =>
+          isMissing ? (
             <Card>
-              <Facts items={factsOf(stats)} />
+              <Empty title="No such queue">Its first job creates it.</Empty>
             </Card>
-            <Tabs
-              label="Jobs by state"
-              value={state}
-              onChange={setState}
-              tabs={JOB_STATES.map((id) => ({
-                id,
-                label: (
-                  <>
-                    {id} <Badge>{formatCount(stats[id])}</Badge>
-                  </>
-                ),
-              }))}
-            >
-              <Jobs {...queue} state={state} />
-            </Tabs>
-          </>
-        )}
+          ) : (
+            <>
+              <Card>
+                <Facts items={factsOf(stats)} />
+              </Card>
+              <Tabs
+                label="Jobs by state"
+                value={state}
+                onChange={setState}
+                tabs={JOB_STATES.map((id) => ({
+                  id,
+                  label: (
+                    <>
+                      {id} <Badge>{formatCount(stats[id])}</Badge>
+                    </>
+                  ),
+                }))}
+              >
+                <Jobs {...queue} state={state} />
+              </Tabs>
+            </>
+          )
+        }
       </Loaded>
     </DetailPage>
   );

@@ -111,8 +111,8 @@ function Move({
       need={need}
       initial={{ to: others[0]! }}
       done="Its owner is told to hand the key over."
-      submit={({ to }) =>
-        call("POST /v1/keyspaces/{keyspace}/directories/{key}/move", { ...at, body: { key, to } })
+      submit={({ to }, send) =>
+        send("POST /v1/keyspaces/{keyspace}/directories/{key}/move", { ...at, body: { key, to } })
       }
     >
       {(bind) => (

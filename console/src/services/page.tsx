@@ -17,6 +17,7 @@ import {
   plural,
   Table,
   type Tone,
+  type Work,
 } from "../ui/index.ts";
 import { Keys } from "./keys.tsx";
 
@@ -140,8 +141,8 @@ function DrainOrResume({
       need={need}
       confirm={drains ? question : undefined}
       done={drains ? `${name} is draining.` : `${name} takes keys again.`}
-      run={() =>
-        call(`POST /v1/keyspaces/{keyspace}/directories/{key}/${verb}`, { ...at, body: { server: name } })
+      run={(send) =>
+        send(`POST /v1/keyspaces/{keyspace}/directories/{key}/${verb}`, { ...at, body: { server: name } })
       }
     >
       {drains ? "Drain" : "Resume"}
@@ -150,8 +151,8 @@ function DrainOrResume({
 }
 
 function Rebalance({ at, need }: Keyed): ReactNode {
-  const run = async (): Promise<void> => {
-    const { moves } = await call("POST /v1/keyspaces/{keyspace}/directories/{key}/rebalance", {
+  const run: Work = async (send) => {
+    const { moves } = await send("POST /v1/keyspaces/{keyspace}/directories/{key}/rebalance", {
       ...at,
       body: {},
     });

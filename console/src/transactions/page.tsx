@@ -28,6 +28,7 @@ import {
   notify,
   plural,
   Table,
+  type Work,
 } from "../ui/index.ts";
 
 type InDoubt = Output<"GET /v1/keyspaces/{keyspace}/transactions">["transactions"][number];
@@ -165,9 +166,9 @@ const SETTLE = {
 };
 
 function Settle({ id, parts }: InDoubt): ReactNode {
-  const run = async (): Promise<void> => {
+  const run: Work = async (send) => {
     const answers = await Promise.all(
-      parts.map(({ group }) => call("POST /v1/admin", { body: { type: "transaction-settle", id, group } })),
+      parts.map(({ group }) => send("POST /v1/admin", { body: { type: "transaction-settle", id, group } })),
     );
     const outcome = answers.find(({ detail }) => reasonOfAdminDetail(detail) !== "not-in-doubt")?.detail;
     notify(outcome === undefined ? "The transaction had ended already." : `The transaction is ${outcome}.`);

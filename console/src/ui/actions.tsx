@@ -1,13 +1,24 @@
 /** All writes go through these helpers, so that every page treats roles and the read-only mode alike. */
 import { type ReactNode, useRef, useState } from "react";
-import { allowWrites, hasRole, type Need, queryClient, type Session, useSession } from "../api/index.ts";
+import {
+  allowWrites,
+  couldWrite,
+  hasRole,
+  type Need,
+  queryClient,
+  type Session,
+  useSession,
+} from "../api/index.ts";
 import { Button, type ButtonProps } from "./controls.tsx";
 import { formatDuration } from "./format.ts";
-import { confirm, notify, type Question } from "./overlays.tsx";
+import { confirm, Declined, notify, type Question } from "./overlays.tsx";
+import { type Send, sender } from "./sender.ts";
 
 /** Whether writes are allowed, after asking the visitor if they were not. */
-export async function unlock({ writes, name, unlockMilliseconds }: Session): Promise<boolean> {
+export async function unlock(session: Session): Promise<boolean> {
+  const { writes, name, unlockMilliseconds } = session;
   if (writes !== "locked") return writes === "allowed";
+  if (!couldWrite(session)) throw new Error("Your user has no role that may write.");
   const agreed = await confirm({
     title: `Allow writes to ${name}?`,
     body: `This console is read-only. The node will accept changes from this tab for ${formatDuration(unlockMilliseconds)}.`,
@@ -23,6 +34,8 @@ interface Steps {
   readonly done?: string | undefined;
 }
 
+export type Work = (send: Send) => Promise<unknown>;
+
 export interface Action {
   /** Why unlocking would not help; null if the visitor can do it. */
   readonly refusal: string | null;
@@ -31,7 +44,7 @@ export interface Action {
    * Unlocks, confirms, runs `work`, shows the outcome and refreshes all queries. Resolves to whether `work`
    * succeeded; never rejects.
    */
-  readonly run: (work: () => Promise<unknown>, steps?: Steps) => Promise<boolean>;
+  readonly run: (work: Work, steps?: Steps) => Promise<boolean>;
 }
 
 function refusalOf(session: Session, need: Need): string | null {
@@ -45,6 +58,7 @@ function refusalOf(session: Session, need: Need): string | null {
 export function useAction(need: Need): Action {
   const session = useSession();
   const [isPending, setPending] = useState(false);
+  const [send] = useState(sender);
   const running = useRef(false);
   const refusal = refusalOf(session, need);
   const run: Action["run"] = async (work, steps = {}) => {
@@ -55,11 +69,11 @@ export function useAction(need: Need): Action {
       if (!(await unlock(session)) || (steps.confirm && !(await confirm(steps.confirm)))) return false;
       setPending(true);
       // Also after an error: it may be indefinite, or mean that the page is out of date.
-      await work().finally(() => void queryClient.invalidateQueries());
+      await work(send).finally(() => void queryClient.invalidateQueries());
       if (steps.done !== undefined) notify(steps.done);
       return true;
     } catch (error) {
-      notify(error as Error);
+      if (!(error instanceof Declined)) notify(error as Error);
       return false;
     } finally {
       running.current = false;
@@ -71,7 +85,7 @@ export function useAction(need: Need): Action {
 
 interface ActionButtonProps extends Steps, Omit<ButtonProps, "onPress"> {
   readonly need: Need;
-  readonly run: () => Promise<unknown>;
+  readonly run: Work;
 }
 
 export function ActionButton({

@@ -1,9 +1,11 @@
 /** A dialog that writes, and the button that opens it. */
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import type { Need } from "../api/index.ts";
-import { useAction } from "./actions.tsx";
+import { useAction, type Work } from "./actions.tsx";
 import { Button, type ButtonProps } from "./controls.tsx";
+import { mayDiscard, useDraft } from "./drafts.ts";
 import { Dialog } from "./overlays.tsx";
+import { Notice } from "./states.tsx";
 
 export function OpenButton({ need, ...button }: ButtonProps & { readonly need: Need }): ReactNode {
   const { refusal } = useAction(need);
@@ -22,13 +24,19 @@ interface WriteDialogProps {
   readonly action: string;
   readonly done: string | undefined;
   /** If it throws, the dialog stays open with what was typed. */
-  readonly write: () => Promise<unknown>;
+  readonly write: Work;
   readonly onClose: () => void;
   readonly children: ReactNode;
 }
 
-export function WriteDialog({ need, action, done, write, ...dialog }: WriteDialogProps): ReactNode {
+export function WriteDialog({ need, action, done, write, children, ...dialog }: WriteDialogProps): ReactNode {
   const { run, refusal, isPending } = useAction(need);
+  const [isTouched, setTouched] = useState(false);
+  // A write may itself lead to another place.
+  useDraft(isTouched && !isPending);
+  const escape = async (): Promise<void> => {
+    if (!isTouched || (await mayDiscard())) dialog.onClose();
+  };
   const submit = async (): Promise<void> => {
     if (await run(write, { done })) dialog.onClose();
   };
@@ -37,5 +45,16 @@ export function WriteDialog({ need, action, done, write, ...dialog }: WriteDialo
       {action}
     </Button>
   );
-  return <Dialog {...dialog} onSubmit={() => void submit()} actions={button} />;
+  return (
+    <Dialog
+      {...dialog}
+      onInput={() => setTouched(true)}
+      onEscape={() => void escape()}
+      onSubmit={() => void submit()}
+      actions={button}
+    >
+      {children}
+      {refusal !== null && <Notice>{refusal}</Notice>}
+    </Dialog>
+  );
 }

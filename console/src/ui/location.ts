@@ -24,17 +24,45 @@ export function navigate(to: string, { replace = false } = {}): void {
   dispatchEvent(new Event("hashchange"));
 }
 
+/** Null lets the page follow the address at once. */
+type Guard = (from: Place, to: Place) => Promise<boolean> | null;
+
+let guard: Guard = () => null;
+/** The hash that the page shows. The address is ahead of it while the guard asks. */
+let shown = location.hash;
+const listeners = new Set<() => void>();
+
+export function guardNavigation(given: Guard): void {
+  guard = given;
+}
+
+async function follow(): Promise<void> {
+  const wanted = location.hash;
+  if (wanted === shown) return;
+  const question = guard(placeOf(shown), placeOf(wanted));
+  const agreed = question === null || (await question);
+  // A later navigation has taken this one's place.
+  if (location.hash !== wanted) return;
+  if (!agreed) return history.pushState(null, "", shown || "#");
+  shown = wanted;
+  for (const listener of listeners) listener();
+}
+
+addEventListener("hashchange", () => void follow());
+
 function subscribe(changed: () => void): () => void {
-  addEventListener("hashchange", changed);
-  return () => removeEventListener("hashchange", changed);
+  listeners.add(changed);
+  return () => listeners.delete(changed);
+}
+
+function placeOf(hash: string): Place {
+  const [, path = "", query] = /^#?\/?([^?]*)(.*)$/s.exec(hash)!;
+  return { path: path === "" ? [] : path.split("/").map(decode), query: new URLSearchParams(query) };
 }
 
 export function usePlace(): Place {
-  const hash = useSyncExternalStore(subscribe, () => location.hash);
-  return useMemo(() => {
-    const [, path = "", query] = /^#?\/?([^?]*)(.*)$/s.exec(hash)!;
-    return { path: path === "" ? [] : path.split("/").map(decode), query: new URLSearchParams(query) };
-  }, [hash]);
+  const hash = useSyncExternalStore(subscribe, () => shown);
+  return useMemo(() => placeOf(hash), [hash]);
 }
 
 function decode(part: string): string {

@@ -8,38 +8,53 @@ import { ErrorNotice, Notice } from "./states.tsx";
 interface DialogProps {
   readonly title: string;
   readonly onClose: () => void;
+  /** Called by Escape. Default: `onClose`. */
+  readonly onEscape?: () => void;
+  /** Called whenever something is typed or chosen in it. */
+  readonly onInput?: () => void;
   /** Called by a button of type "submit", or Enter in a field. */
   readonly onSubmit?: () => void;
   /** Next to Cancel. */
   readonly actions?: ReactNode;
   /** In place of Cancel, where closing undoes nothing. */
-  readonly closeLabel?: string;
+  readonly closeLabel?: string | undefined;
   readonly children?: ReactNode;
 }
 
 /** Open while it is rendered. It covers the top bar, so it names the cluster itself. */
-export function Dialog({ title, onClose, onSubmit, actions, closeLabel, children }: DialogProps): ReactNode {
+export function Dialog({
+  title,
+  onClose,
+  onEscape = onClose,
+  onInput,
+  onSubmit,
+  actions,
+  closeLabel,
+  children,
+}: DialogProps): ReactNode {
   const { name } = useSession();
   return (
-    <Aria.ModalOverlay isOpen onOpenChange={onClose} className="overlay">
+    <Aria.ModalOverlay isOpen onOpenChange={onEscape} className="overlay">
       <Aria.Modal className="modal">
         <Aria.Dialog>
-          <p className="modal-cluster">{name}</p>
-          <Aria.Form
-            className="stack"
-            onSubmit={(event) => {
-              event.preventDefault();
-              event.stopPropagation();
-              onSubmit?.();
-            }}
-          >
-            <Aria.Heading slot="title">{title}</Aria.Heading>
-            {children}
-            <div className="row end">
-              <Button onPress={onClose}>{closeLabel ?? (actions ? "Cancel" : "Close")}</Button>
-              {actions}
-            </div>
-          </Aria.Form>
+          <div onInput={onInput}>
+            <p className="modal-cluster">{name}</p>
+            <Aria.Form
+              className="stack"
+              onSubmit={(event) => {
+                event.preventDefault();
+                event.stopPropagation();
+                onSubmit?.();
+              }}
+            >
+              <Aria.Heading slot="title">{title}</Aria.Heading>
+              {children}
+              <div className="row end">
+                <Button onPress={onClose}>{closeLabel ?? (actions ? "Cancel" : "Close")}</Button>
+                {actions}
+              </div>
+            </Aria.Form>
+          </div>
         </Aria.Dialog>
       </Aria.Modal>
     </Aria.ModalOverlay>
@@ -51,6 +66,8 @@ export interface Question {
   readonly body?: ReactNode;
   /** The label of the button that agrees. */
   readonly action: string;
+  /** The label of the button that declines. */
+  readonly cancel?: string;
   readonly danger?: boolean;
   /** Text that must be typed to confirm a very destructive action. */
   readonly typed?: string;
@@ -60,7 +77,7 @@ type Asked = Question & { readonly answer: (yes: boolean) => void };
 
 interface Shown {
   readonly question: Asked | null;
-  readonly toast: { readonly message: string | Error; readonly faded?: true } | null;
+  readonly toast: { readonly message: string | Error; readonly at: number; readonly faded?: true } | null;
 }
 
 const TOAST_MS = 6_000;
@@ -88,26 +105,45 @@ export function confirm(question: Question): Promise<boolean> {
   });
 }
 
+/** Ends an action without a message. */
+export class Declined extends Error {}
+
+/** For a question in the middle of an action. */
+export async function agree(question: Question): Promise<void> {
+  if (!(await confirm(question))) throw new Declined();
+}
+
+/** An error belongs to the page on which it occurred. */
+export function dismissError(): void {
+  if (shown.toast?.message instanceof Error) show({ toast: null });
+}
+
 /**
  * Shows an action's outcome until the next one. A success fades visually, but stays available to screen
  * readers.
  */
 export function notify(message: string | Error): void {
-  const toast = { message };
+  const toast = { message, at: Date.now() };
   show({ toast });
   if (typeof message === "string")
-    setTimeout(() => shown.toast === toast && show({ toast: { message, faded: true } }), TOAST_MS);
+    setTimeout(() => shown.toast === toast && show({ toast: { ...toast, faded: true } }), TOAST_MS);
 }
 
-function Confirmation({ title, body, action, danger, typed = "", answer }: Asked): ReactNode {
+function Confirmation({ title, body, action, cancel, danger, typed = "", answer }: Asked): ReactNode {
   const [text, setText] = useState("");
-  const agree = (
+  const button = (
     <Button type="submit" variant={danger ? "danger" : "primary"} isDisabled={text !== typed}>
       {action}
     </Button>
   );
   return (
-    <Dialog title={title} onClose={() => answer(false)} onSubmit={() => answer(true)} actions={agree}>
+    <Dialog
+      title={title}
+      onClose={() => answer(false)}
+      onSubmit={() => answer(true)}
+      actions={button}
+      closeLabel={cancel}
+    >
       {body && <div>{body}</div>}
       {typed !== "" && (
         <Field label={`Type "${typed}" to confirm`} value={text} onChange={setText} mono autoFocus />
@@ -134,7 +170,7 @@ export function Overlays(): ReactNode {
             {typeof toast.message === "string" ? (
               <Notice tone="good">{toast.message}</Notice>
             ) : (
-              <ErrorNotice error={toast.message} wrote />
+              <ErrorNotice error={toast.message} triedAt={toast.at} />
             )}
             <Button small variant="quiet" aria-label="Dismiss" onPress={() => show({ toast: null })}>
               ×

@@ -1,7 +1,8 @@
 /** Components for status, error, empty and loading states. */
 import type { ReactNode } from "react";
-import { ApiError, hasCode } from "../api/client.ts";
+import { ApiError, hasCode, isPassing } from "../api/client.ts";
 import { Button } from "./controls.tsx";
+import { formatTime } from "./format.ts";
 
 export type Tone = "neutral" | "info" | "good" | "warn" | "bad";
 
@@ -38,11 +39,11 @@ export function Notice({ tone = "info", title, actions, children }: NoticeProps)
 interface ErrorProps {
   readonly error: Error;
   readonly retry?: () => unknown;
-  /** A write has failed, so it matters whether the error is definite. */
-  readonly wrote?: boolean;
+  /** The time of an action that has failed. What its error says may no longer hold. */
+  readonly triedAt?: number;
 }
 
-export function ErrorNotice({ error, retry, wrote = false }: ErrorProps): ReactNode {
+export function ErrorNotice({ error, retry, triedAt }: ErrorProps): ReactNode {
   const known = error instanceof ApiError;
   return (
     <Notice
@@ -56,8 +57,9 @@ export function ErrorNotice({ error, retry, wrote = false }: ErrorProps): ReactN
         )
       }
     >
-      {known && wrote && !error.definite && "The change may or may not have been made. "}
+      {known && triedAt !== undefined && !error.definite && "The change may or may not have been made. "}
       {known && error.hint}
+      {triedAt !== undefined && isPassing(error) && ` That was at ${formatTime(triedAt)}.`}
     </Notice>
   );
 }

@@ -3,7 +3,17 @@ import type { ReactNode } from "react";
 import { CHANNEL_ROLES, type ChannelRole, type Role, ROLES } from "../../../src/api/users.ts";
 import { call, type Need, type Output, useSession } from "../api/index.ts";
 import { FormButton } from "../listing/index.ts";
-import { ActionButton, Button, Field, href, navigate, Notice, Select } from "../ui/index.ts";
+import {
+  ActionButton,
+  Button,
+  Field,
+  href,
+  navigate,
+  Notice,
+  Select,
+  type Send,
+  type Work,
+} from "../ui/index.ts";
 
 export type User = Output<"GET /v1/users">[number];
 
@@ -24,21 +34,31 @@ export const grantsOf = ({ grants, channels = [] }: User): readonly AnyGrant[] =
   ...channels,
 ];
 
-function put({
-  grants,
-  ...user
-}: {
-  name: string;
-  password?: string;
-  grants?: readonly AnyGrant[];
-}): Promise<unknown> {
+/** Throws if the user has been removed, since a change would bring it back. */
+export async function present(name: string): Promise<User> {
+  const user = (await call("GET /v1/users")).find((each) => each.name === name);
+  if (user === undefined) throw new Error(`The user ${name} has been removed.`);
+  return user;
+}
+
+function put(
+  send: Send,
+  {
+    grants,
+    ...user
+  }: {
+    name: string;
+    password?: string;
+    grants?: readonly AnyGrant[];
+  },
+): Promise<unknown> {
   const roles = grants && {
     grants: grants.flatMap(({ role, pattern }) =>
       isOnChannels(role) ? [] : { role, keyspace: pattern.toLowerCase() },
     ),
     channels: grants.flatMap(({ role, pattern }) => (isOnChannels(role) ? { role, pattern } : [])),
   };
-  return call("POST /v1/admin", { body: { type: "user-put", ...user, ...roles } });
+  return send("POST /v1/admin", { body: { type: "user-put", ...user, ...roles } });
 }
 
 interface Bound<Value> {
@@ -119,12 +139,12 @@ export function AddUser({ isFirst }: { readonly isFirst: boolean }): ReactNode {
       need={ADMIN}
       initial={{ name: "", grants: usual, ...NO_PASSWORD }}
       done="The user is added."
-      submit={async ({ name: typed, password, grants }) => {
+      submit={async ({ name: typed, password, grants }, send) => {
         const name = typed.trim();
         // The node would replace that user's password and roles.
         if ((await call("GET /v1/users")).some((user) => user.name === name))
           throw new Error(`There is a user ${name} already.`);
-        await put({ name, password, grants });
+        await put(send, { name, password, grants });
       }}
     >
       {(bind) => (
@@ -147,8 +167,8 @@ export function AddUser({ isFirst }: { readonly isFirst: boolean }): ReactNode {
 export function UserActions(user: User): ReactNode {
   const { name } = user;
   const own = useSession().user === name ? " That includes your own session." : "";
-  const remove = async (): Promise<void> => {
-    await call("POST /v1/admin", { body: { type: "user-delete", name } });
+  const remove: Work = async (send) => {
+    await send("POST /v1/admin", { body: { type: "user-delete", name } });
     navigate(href(["users"]));
   };
   const ending = `All logins of ${name} end at once, and its token stops working if it has one.${own}`;
@@ -158,7 +178,8 @@ export function UserActions(user: User): ReactNode {
         label="Change roles"
         need={ADMIN}
         initial={{ grants: grantsOf(user) }}
-        submit={(values) => put({ name, ...values })}
+        reread={async () => ({ grants: grantsOf(await present(name)) })}
+        submit={(values, send) => put(send, { name, ...values })}
         done="The roles are changed."
       >
         {(bind) => (
@@ -174,7 +195,7 @@ export function UserActions(user: User): ReactNode {
         label="Change password"
         need={ADMIN}
         initial={NO_PASSWORD}
-        submit={({ password }) => put({ name, password })}
+        submit={({ password }, send) => present(name).then(() => put(send, { name, password }))}
         done="The password is changed."
       >
         {(bind) => (

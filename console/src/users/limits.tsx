@@ -1,10 +1,10 @@
 /** A user's limits, and what it uses of them. */
 import type { ReactNode } from "react";
 import type { UserLimits } from "../../../src/api/users.ts";
-import { call, useSession } from "../api/index.ts";
+import { useSession } from "../api/index.ts";
 import { FormButton } from "../listing/index.ts";
 import { Card, type Column, Field, Table } from "../ui/index.ts";
-import type { User } from "./actions.tsx";
+import { present, type User } from "./actions.tsx";
 
 interface Limit {
   readonly field: keyof UserLimits;
@@ -55,16 +55,21 @@ export function Limits({ limits, usage }: User): ReactNode {
 const checkLimit = (text: string): string | null =>
   /^([1-9]\d*)?$/.test(text) ? null : "Write a whole number above zero, or nothing.";
 
-export function ChangeLimits({ name, limits }: User): ReactNode {
+const textsOf = ({ limits }: User): Record<string, string> =>
+  Object.fromEntries(LIMITS.map(({ field }) => [field, String(limits?.[field] ?? "")]));
+
+export function ChangeLimits(user: User): ReactNode {
+  const { name } = user;
   return (
     <FormButton
       label="Change limits"
       need={{ role: "admin" }}
-      initial={Object.fromEntries(LIMITS.map(({ field }) => [field, String(limits?.[field] ?? "")]))}
-      submit={(texts) => {
+      initial={textsOf(user)}
+      reread={async () => textsOf(await present(name))}
+      submit={(texts, send) => {
         const given = Object.entries(texts).filter(([, text]) => text !== "");
         const wanted = Object.fromEntries(given.map(([field, text]) => [field, Number(text)]));
-        return call("POST /v1/admin", { body: { type: "user-put", name, limits: wanted } });
+        return send("POST /v1/admin", { body: { type: "user-put", name, limits: wanted } });
       }}
       done="The limits are changed."
     >

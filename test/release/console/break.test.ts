@@ -9,7 +9,7 @@ import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { SHORT_LIVED } from "../../cluster/cluster.testkit.ts";
 import { MAIN } from "../../runner/bundle.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
-import { accessibilityProblems, unlock, useBrowser } from "./browser.testkit.ts";
+import { accessibilityProblems, DESKTOP, unlock, useBrowser } from "./browser.testkit.ts";
 
 const PATIENTLY = { timeout: WAIT_LIMIT_MS, interval: 250 };
 const PASSWORD = "correct horse battery";
@@ -120,7 +120,7 @@ test("foreign pages, locked consoles and wrong names cannot inject faults", asyn
   expect(await text(`${gateway}/v1/dev/processes`)).not.toContain("died");
 });
 
-test("only administrators are let in, also while no node runs", async () => {
+test("only administrators are let in", async () => {
   for (const [name, role] of [
     ["root", "admin"],
     ["ann", "write"],
@@ -131,6 +131,33 @@ test("only administrators are let in, also while no node runs", async () => {
   }
   const probe = { keyspace: "default" };
   await expect.poll(() => post("/v1/dev/probes", probe, as("ann")), PATIENTLY).toBe(403);
+});
+
+test("a logout at a node or at the port of `kvorum dev` ends the login at the other", async () => {
+  const page = await open(`${firstNode}/#/locks`);
+  const logOut = page.getByRole("button", { name: "Log out root" });
+  const form = page.getByRole("heading", { name: "Log in" });
+  for (const [stays, leaves] of [
+    [firstNode, gateway],
+    [gateway, firstNode],
+  ]) {
+    for (const url of [stays, leaves]) {
+      await page.goto(`${url}/#/locks`);
+      await page.getByLabel("User").fill("root");
+      await page.getByLabel("Password").fill(PASSWORD);
+      await page.keyboard.press("Enter");
+      await logOut.waitFor();
+    }
+    const { y, height } = (await logOut.boundingBox())!;
+    expect(y + height).toBeLessThanOrEqual(DESKTOP.height);
+    await logOut.click();
+    await form.waitFor();
+    await page.goto(`${stays}/#/locks`);
+    await form.waitFor();
+  }
+});
+
+test("logins are checked also while no node runs", async () => {
   expect(await post("/v1/dev/faults", { action: "kill", node: "all" }, as("root"))).toBe(200);
   const restart = { action: "restart", node: "n1" };
   expect(await post("/v1/dev/faults", restart)).toBe(401);

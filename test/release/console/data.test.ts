@@ -162,7 +162,7 @@ test("the key tree opens a stream with its times, and matching keys are deleted 
   expect(await dialog.getByRole("button", { name: "Delete 1,101 keys" }).isDisabled()).toBe(true);
   await field(dialog, 'Type "default" to confirm').fill("default");
   // The first step is held back until Stop has been pressed.
-  const held = new Promise<Route>((resolve) => void page.route(/delete-matching/, resolve, { times: 1 }));
+  const held = new Promise<Route>((resolve) => void page.route(/delete-named/, resolve, { times: 1 }));
   await press(page, "Delete 1,101 keys");
   await press(page, "Allow writes");
   const step = await held;

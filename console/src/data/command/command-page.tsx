@@ -3,7 +3,15 @@
  * for confirmation.
  */
 import { type ReactNode, useEffect, useRef, useState } from "react";
-import { ApiError, call, hasCode, type Session, useApi, useSession } from "../../api/index.ts";
+import {
+  ApiError,
+  hasCode,
+  type Output,
+  request,
+  type Session,
+  useApi,
+  useSession,
+} from "../../api/index.ts";
 import { confirm, Empty, formatDuration, Loaded, Page, unlock } from "../../ui/index.ts";
 import { scanAnew } from "../scan.tsx";
 import { helpText, type Manual } from "./help.ts";
@@ -38,7 +46,9 @@ async function send(
 ): Promise<Outcome> {
   const startedAt = performance.now();
   try {
-    const { reply, cut } = await call("POST /v1/commands", { body: { command, confirmed } }, signal);
+    // Without `Send`: a command that is typed twice is meant twice.
+    const response = await request("POST /v1/commands", { body: { command, confirmed } }, signal);
+    const { reply, cut } = (await response.json()) as Output<"POST /v1/commands">;
     const text =
       replyText(reply as Reply) + (cut ? "\n(cut: the reply is longer than the console shows)" : "");
     return {

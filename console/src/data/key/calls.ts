@@ -1,5 +1,6 @@
 /** API types and helpers shared by the views of one key. */
-import { call, type Input, type Need, type Output } from "../../api/index.ts";
+import type { Input, Need, Output } from "../../api/index.ts";
+import type { Send } from "../../ui/index.ts";
 import { type Bytes, inUrl } from "../text/bytes.ts";
 
 export type Contents = Output<"GET /v1/keyspaces/{keyspace}/keys/{key}/contents">;
@@ -29,8 +30,8 @@ export const differs = (a: Seen, b: Seen): boolean =>
 
 export const writing = ({ keyspace }: Pick<Target, "keyspace">): Need => ({ role: "write", keyspace });
 
-export const edit = (target: Target, change: Change, create?: Edit["create"]): Promise<unknown> =>
-  call("POST /v1/keyspaces/{keyspace}/keys/{key}/edit", {
+export const edit = (send: Send, target: Target, change: Change, create?: Edit["create"]): Promise<unknown> =>
+  send("POST /v1/keyspaces/{keyspace}/keys/{key}/edit", {
     ...addressOf(target),
     body: { change, ...(create && { create }) },
   });

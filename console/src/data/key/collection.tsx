@@ -11,6 +11,8 @@ import {
   Notice,
   OpenButton,
   Table,
+  useAction,
+  type Work,
   WriteDialog,
 } from "../../ui/index.ts";
 import type { EditedType } from "../place.ts";
@@ -43,7 +45,7 @@ const KINDS: Readonly<Record<CollectionType, Kind>> = {
   set: {
     noun: "member",
     headers: ["Member"],
-    removal: ({ name }) => ({ op: "removeMember", member: name.data }),
+    removal: ({ name }) => ({ op: "removeMember", member: name.data, was: name.digest }),
   },
   zset: {
     noun: "member",
@@ -53,7 +55,7 @@ const KINDS: Readonly<Record<CollectionType, Kind>> = {
   stream: {
     noun: "entry",
     headers: ["Id", "Fields"],
-    removal: ({ name }) => ({ op: "removeEntry", id: nameOf(name.data) }),
+    removal: ({ name }) => ({ op: "removeEntry", id: nameOf(name.data), was: name.digest }),
   },
 };
 
@@ -63,7 +65,16 @@ interface CollectionProps {
   readonly target: Target;
   readonly type: CollectionType;
   readonly elements: readonly Element[];
+  /** Of a list. */
+  readonly version: number | undefined;
 }
+
+/** The list's version if the element has an equal, for which a shift could otherwise exchange it unnoticed. */
+const pinOf = ({ elements, version }: CollectionProps, { value }: Element): number | undefined =>
+  elements.filter((each) => each.value?.digest === value?.digest).length > 1 ? version : undefined;
+
+const pinned = (change: Change, version: number | undefined): Change =>
+  "index" in change ? { ...change, version } : change;
 
 export function Collection({
   onFilter,
@@ -72,9 +83,11 @@ export function Collection({
   const { target, type, elements } = collection;
   const { noun, headers, removal } = KINDS[type];
   const [open, setOpen] = useState<{ readonly element?: Element } | null>(null);
+  const { refusal } = useAction(writing(target));
+  const isViewed = (element: Element): boolean => refusal !== null || isFixed(element);
   const actions = (element: Element): ReactNode => {
     const name = previewOf(element.name.data);
-    const verb = isFixed(element) ? "View" : "Edit";
+    const verb = isViewed(element) ? "View" : "Edit";
     return (
       <span className="data-actions">
         <Button small variant="quiet" aria-label={`${verb} ${name}`} onPress={() => setOpen({ element })}>
@@ -88,11 +101,11 @@ export function Collection({
           isDisabled={element.name.cut}
           confirm={{
             title: `Remove this ${noun}?`,
-            body: <code>{name}</code>,
+            body: <code>{type === "list" ? `${name}: ${previewOf(element.value!.data)}` : name}</code>,
             action: "Remove",
             danger: true,
           }}
-          run={() => edit(target, removal(element))}
+          run={(send) => edit(send, target, pinned(removal(element), pinOf(collection, element)))}
           done="Removed."
         >
           Remove
@@ -140,7 +153,7 @@ export function Collection({
         rowKey={({ name }) => name.digest}
         empty={null}
       />
-      {open?.element && isFixed(open.element) ? (
+      {open?.element && isViewed(open.element) ? (
         <ElementView element={open.element} headers={headers} onClose={close} />
       ) : (
         open && <ElementEditor {...collection} element={open.element} onClose={close} />
@@ -190,7 +203,9 @@ function ElementView({
   return (
     <Dialog title={previewOf(name.data)} onClose={onClose}>
       {element.fields && <EntryTime id={nameOf(name.data)} />}
-      {name.cut && <ValueView label={headers[0]} value={name} />}
+      {(name.cut || (value === undefined && element.fields === undefined)) && (
+        <ValueView label={headers[0]} value={name} />
+      )}
       {value && <ValueView label={headers[1]!} value={value} />}
       {fields.map((each, index) => (
         <ValueView key={index} label={labelOf(each.field.data)} value={each.value} />
@@ -205,16 +220,18 @@ function ElementView({
 }
 
 function ElementEditor({
-  target,
-  type,
-  elements,
   element,
   onClose,
+  ...collection
 }: CollectionProps & Closable & { readonly element: Element | undefined }): ReactNode {
+  const { target, type, elements, version } = collection;
   const [old, setOld] = useState(element);
+  const [pin] = useState(element && pinOf(collection, element));
   const [form, setForm] = useState(() => (element ? formOf(type, element) : EMPTY_FORM));
   const now = elements.find(({ name }) => name.digest === old?.name.digest);
-  const write = async (): Promise<unknown> => edit(target, changeOf(type, form, old));
+  const write: Work = async (send) => edit(send, target, pinned(changeOf(type, form, old), pin));
+  const hasShifted =
+    old !== undefined && (now === undefined || differs(old, now) || version !== (pin ?? version));
   return (
     <WriteDialog
       title={`${old ? "Edit" : "Add"} ${KINDS[type].noun}`}
@@ -227,10 +244,43 @@ function ElementEditor({
       {old?.siblings && (
         <Siblings target={target} siblings={old.siblings} field={old.name.data} onResolved={onClose} />
       )}
-      {now?.value && old && differs(old, now) && (
+      {type === "list" && hasShifted && (
+        <Shifted old={old} candidates={pin === undefined ? elements : []} onFollow={setOld} />
+      )}
+      {type !== "list" && now?.value && old && differs(old, now) && (
         <ChangedMeanwhile now={now.value} onKeep={() => setOld(now)} />
       )}
       <ElementFields type={type} form={form} onChange={setForm} isNew={old === undefined} />
     </WriteDialog>
+  );
+}
+
+interface ShiftedProps {
+  readonly old: Element;
+  /** The elements among which it can be recognized by its value. */
+  readonly candidates: readonly Element[];
+  readonly onFollow: (element: Element) => void;
+}
+
+/** An index names another element once the list has shifted, so the edit may only follow the value. */
+function Shifted({ old, candidates, onFollow }: ShiftedProps): ReactNode {
+  const [moved, another] = candidates.filter(({ value }) => value!.digest === old.value!.digest);
+  if (moved === undefined || another !== undefined)
+    return (
+      <Notice tone="warn" title="The list has shifted or changed">
+        Index {nameOf(old.name.data)} may hold another element now, so this edit cannot be saved. Copy your
+        text, and open the element again.
+      </Notice>
+    );
+  const index = nameOf(moved.name.data);
+  const follow = (
+    <Button small onPress={() => onFollow(moved)}>
+      Edit it at index {index}
+    </Button>
+  );
+  return (
+    <Notice tone="warn" title="The list has shifted" actions={follow}>
+      <code>{previewOf(moved.value!.data)}</code> is now at index {index}.
+    </Notice>
   );
 }

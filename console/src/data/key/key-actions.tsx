@@ -1,10 +1,12 @@
 /** Actions on a key of any type. */
 import { type ReactNode, useState } from "react";
-import { call } from "../../api/index.ts";
-import { ActionButton, Field, navigate, OpenButton, WriteDialog } from "../../ui/index.ts";
+import { useApi } from "../../api/index.ts";
+import { ActionButton, Field, navigate, notify, OpenButton, type Work, WriteDialog } from "../../ui/index.ts";
 import { dataHref, useDataPlace } from "../place.ts";
+import { rescan } from "../scan.tsx";
 import { labelOf, nameOf, parseName } from "../text/bytes.ts";
-import { parseTtl, TTL_HELP } from "../text/ttl.ts";
+import { parseTtl, TTL_HELP } from "../text/durations.ts";
+import { placeOf } from "../text/search.ts";
 import { addressOf, edit, type Target, writing } from "./calls.ts";
 
 export function KeyActions({
@@ -18,14 +20,30 @@ export function KeyActions({
   const need = writing(target);
   const [expiry, setExpiry] = useState<string | null>(null);
   const [name, setName] = useState<string | null>(null);
-  const expire = async (): Promise<unknown> => edit(target, { op: "expire", ttl: parseTtl(expiry!) });
-  const rename = async (): Promise<void> => {
-    const to = parseName(name!);
-    await edit(target, { op: "rename", to });
+  const keyspaces = useApi("GET /v1/keyspaces").data?.map((each) => each.name) ?? [];
+  const { keyspace } = target;
+  const renamed = placeOf(name ?? "", keyspace, keyspaces);
+  // A key that begins like its keyspace is offered in full, or that beginning would be taken for the keyspace.
+  const present = nameOf(target.key);
+  const offered = placeOf(present, keyspace, keyspaces).q === present ? present : `${keyspace}:${present}`;
+  const expire: Work = async (send) => {
+    await edit(send, target, { op: "expire", ttl: parseTtl(expiry!) });
+    rescan();
+  };
+  const rename: Work = async (send) => {
+    if (renamed.keyspace !== keyspace)
+      throw new Error(
+        `That name lies in the keyspace ${renamed.keyspace}, and renaming cannot move a key there.`,
+      );
+    const to = parseName(renamed.q);
+    await edit(send, target, { op: "rename", to });
+    rescan();
     navigate(dataHref({ ...place, key: to }), { replace: true });
   };
-  const remove = async (): Promise<void> => {
-    await call("DELETE /v1/keyspaces/{keyspace}/keys/{key}", addressOf(target));
+  const remove: Work = async (send) => {
+    const { deleted } = await send("DELETE /v1/keyspaces/{keyspace}/keys/{key}", addressOf(target));
+    notify(deleted ? "Deleted." : "The key was gone already.");
+    rescan();
     navigate(dataHref({ ...place, key: undefined }), { replace: true });
   };
   return (
@@ -37,7 +55,7 @@ export function KeyActions({
       >
         Expiry
       </OpenButton>
-      <OpenButton small need={need} onPress={() => setName(nameOf(target.key))}>
+      <OpenButton small need={need} onPress={() => setName(offered)}>
         Rename
       </OpenButton>
       <ActionButton
@@ -51,7 +69,6 @@ export function KeyActions({
           danger: true,
         }}
         run={remove}
-        done="Deleted."
       >
         Delete
       </ActionButton>
@@ -76,7 +93,14 @@ export function KeyActions({
           write={rename}
           onClose={() => setName(null)}
         >
-          <Field label="New name" mono autoFocus value={name} onChange={setName} />
+          <Field
+            label="New name"
+            mono
+            autoFocus
+            description={keyspace === "default" ? "" : `For Redis clients: ${keyspace}:${renamed.q}`}
+            value={name}
+            onChange={setName}
+          />
         </WriteDialog>
       )}
     </>

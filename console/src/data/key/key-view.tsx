@@ -12,9 +12,10 @@ import {
   href,
   Notice,
   Pager,
+  useHasDrafts,
 } from "../../ui/index.ts";
 import { dataHref, isEdited, PAGE_OF, useDataPlace } from "../place.ts";
-import { ScanControl, useScan } from "../scan.tsx";
+import { rescan, ScanControl, useScan } from "../scan.tsx";
 import { inUrl, labelOf, nameOf } from "../text/bytes.ts";
 import { patternOf } from "../text/search.ts";
 import { addressOf, type Contents, type Target } from "./calls.ts";
@@ -45,16 +46,24 @@ export function KeyView({ target }: { readonly target: Target }): ReactNode {
   });
   // The frame stays while another page of elements is read.
   const [last, setLast] = useState<Contents>();
-  if (scan.steps[0] !== undefined && scan.steps[0] !== last) setLast(scan.steps[0]);
-  const isGone = hasCode(scan.error, "no-such-key");
+  // An editor with a draft stays when its key is deleted or replaced by another type.
+  const hasDraft = useHasDrafts();
+  const [first] = scan.steps;
+  const isReplaced = hasDraft && first !== undefined && last !== undefined && first.type !== last.type;
+  if (first !== undefined && first !== last && !isReplaced) setLast(first);
+  const isGone = isReplaced || hasCode(scan.error, "no-such-key");
   const contents = isGone ? undefined : last;
-  const elements = scan.steps.flatMap((step) => step.elements);
+  const edited = hasDraft ? last : contents;
+  const elements = isGone ? [] : scan.steps.flatMap((step) => step.elements);
+  useEffect(() => {
+    if (isGone) rescan();
+  }, [isGone]);
   const location = useLocationFacts(target);
   // On a narrow screen the key takes the list's place, and so the focus; elsewhere this link is hidden.
   const back = useRef<HTMLAnchorElement>(null);
   useEffect(() => back.current!.focus(), []);
 
-  const body = ({ type, value, siblings }: Contents): ReactNode => {
+  const body = ({ type, value, siblings, version }: Contents): ReactNode => {
     if (!isEdited(type))
       return (
         <Notice
@@ -74,7 +83,14 @@ export function KeyView({ target }: { readonly target: Target }): ReactNode {
     };
     return (
       <>
-        <Collection key={type} target={target} type={type} elements={elements} onFilter={onFilter} />
+        <Collection
+          key={type}
+          target={target}
+          type={type}
+          elements={elements}
+          version={version}
+          onFilter={onFilter}
+        />
         {elements.length === 0 && scan.state === "done" && <Empty title="No elements found" />}
       </>
     );
@@ -101,7 +117,7 @@ export function KeyView({ target }: { readonly target: Target }): ReactNode {
         <Facts items={{ ...(contents && factsOf(contents)), ...location }} />
         {isGone && <Empty title="No such key">It has expired, was deleted, or never existed.</Empty>}
         {!isGone && scan.error && <ScanControl scan={scan} doing="reading" />}
-        {contents && body(contents)}
+        {edited && body(edited)}
         {!scan.error && <ScanControl scan={scan} doing="reading" />}
         {!isGone && (
           <Pager

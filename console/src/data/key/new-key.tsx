@@ -1,10 +1,11 @@
 /** The dialog that creates a key. */
 import { type ReactNode, useState } from "react";
-import { Field, navigate, Select, WriteDialog } from "../../ui/index.ts";
+import { Field, navigate, Select, type Work, WriteDialog } from "../../ui/index.ts";
 import { dataHref, EDITED_TYPES, type EditedType, useDataPlace } from "../place.ts";
+import { rescan } from "../scan.tsx";
 import { parseName } from "../text/bytes.ts";
 import { placeOf } from "../text/search.ts";
-import { parseTtl, TTL_HELP } from "../text/ttl.ts";
+import { parseTtl, TTL_HELP } from "../text/durations.ts";
 import { edit, writing } from "./calls.ts";
 import { changeOf, ElementFields, EMPTY_FORM } from "./element-form.tsx";
 
@@ -21,9 +22,10 @@ export function NewKey({ keyspaces, onClose }: NewKeyProps): ReactNode {
   const [form, setForm] = useState(EMPTY_FORM);
   const { keyspace, q } = placeOf(name, place.keyspace, keyspaces);
   const target = { keyspace, key: parseName(q) };
-  const write = async (): Promise<void> => {
+  const write: Work = async (send) => {
     const lifetime = parseTtl(ttl);
-    await edit(target, changeOf(type, form), lifetime === null ? {} : { ttl: lifetime });
+    await edit(send, target, changeOf(type, form), lifetime === null ? {} : { ttl: lifetime });
+    rescan();
     navigate(dataHref({ ...place, ...target }));
   };
   const choose = (chosen: EditedType): void => {
@@ -33,7 +35,7 @@ export function NewKey({ keyspaces, onClose }: NewKeyProps): ReactNode {
   return (
     <WriteDialog
       title={`New key in ${keyspace}`}
-      need={writing(place)}
+      need={writing(target)}
       action="Create"
       done="Created."
       write={write}

@@ -34,7 +34,9 @@ export function Siblings({
             need={writing(target)}
             isDisabled={value.cut}
             done="Resolved."
-            run={() => edit(target, { op: "resolve", token, value: value.data, ...place }).then(onResolved)}
+            run={(send) =>
+              edit(send, target, { op: "resolve", token, value: value.data, ...place }).then(onResolved)
+            }
           >
             Keep sibling {index + 1}
           </ActionButton>

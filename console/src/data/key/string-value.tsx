@@ -3,7 +3,16 @@ import { type ReactNode, useMemo, useState } from "react";
 import { FileTrigger } from "react-aria-components";
 import { binaryString } from "../../../../src/core/bytes.ts";
 import { request } from "../../api/index.ts";
-import { ActionButton, Button, Field, formatBytes, notify, useAction } from "../../ui/index.ts";
+import {
+  ActionButton,
+  Button,
+  Field,
+  formatBytes,
+  notify,
+  useAction,
+  useDraft,
+  type Work,
+} from "../../ui/index.ts";
 import { refresh } from "../scan.tsx";
 import { labelOf } from "../text/bytes.ts";
 import { bytesOf, type Draft, draftOf } from "../text/draft.ts";
@@ -13,6 +22,8 @@ import { ChangedMeanwhile, ValueField, ValueView } from "./value-field.tsx";
 
 /** A larger file would stall the tab before any keyspace could refuse it. */
 const MAX_UPLOAD_BYTES = 64 * 1024 * 1024;
+
+const OF_KEY = ["keyspace", "key", "key64"];
 
 interface StringProps {
   readonly target: Target;
@@ -32,9 +43,11 @@ export function StringValue({ target, value, siblings }: StringProps): ReactNode
   const looked = own?.value.digest === value.digest ? own.draft : fresh;
   const editing = own?.isChanged ? own : { value, siblings, draft: looked, isChanged: false };
   const { run, refusal, isPending } = useAction(writing(target));
-  const save = async (): Promise<void> => {
+  useDraft(editing.isChanged, OF_KEY);
+  const save: Work = async (send) => {
     const bytes = bytesOf(editing.draft);
     await edit(
+      send,
       target,
       editing.siblings
         ? { op: "resolve", token: editing.siblings.token, value: bytes }
@@ -46,16 +59,21 @@ export function StringValue({ target, value, siblings }: StringProps): ReactNode
   };
   const upload = (file: File): Promise<boolean> =>
     run(
-      async () => {
+      async (send) => {
         if (file.size > MAX_UPLOAD_BYTES)
           throw new Error(`A file may have ${formatBytes(MAX_UPLOAD_BYTES)} at most.`);
         const base64 = btoa(binaryString(new Uint8Array(await file.arrayBuffer())));
-        await edit(target, { op: "setValue", value: { base64 }, was: value.digest });
+        await edit(send, target, { op: "setValue", value: { base64 }, was: value.digest });
         setOwn(null);
       },
       {
         done: "Saved.",
-        confirm: { title: `Replace the value with ${file.name}?`, action: "Replace", danger: true },
+        confirm: {
+          title: `Replace the value with ${file.name}?`,
+          body: editing.isChanged && "What you have typed is discarded.",
+          action: "Replace",
+          danger: true,
+        },
       },
     );
   return (
@@ -111,7 +129,7 @@ function Increment({ target }: { readonly target: Target }): ReactNode {
     <div className="row data-increment">
       <ActionButton
         need={writing(target)}
-        run={() => edit(target, { op: "increment", by: by.trim().replace(/^\+/, "") })}
+        run={(send) => edit(send, target, { op: "increment", by: by.trim().replace(/^\+/, "") })}
       >
         Increment by
       </ActionButton>

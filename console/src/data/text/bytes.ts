@@ -23,6 +23,17 @@ export function fromBinary(binary: string): Bytes {
 export const inUrl = (bytes: Bytes): string =>
   btoa(binaryOf(bytes)).replaceAll("+", "-").replaceAll("/", "_") || "=";
 
+/** In a link, a name that is not text goes into the parameter with the suffix 64. */
+export const inQuery = (parameter: string, name: Bytes): Record<string, string> =>
+  typeof name === "string" ? { [parameter]: name } : { [`${parameter}64`]: name.base64 };
+
+/** Ignores a parameter that is not base64. */
+export function fromQuery(query: URLSearchParams, parameter: string): Bytes | null {
+  const base64 = query.get(`${parameter}64`) ?? "";
+  const isBinary = /^[A-Za-z\d+/]+={0,2}$/.test(base64) && base64.length % 4 === 0;
+  return isBinary ? fromBinary(atob(base64)) : query.get(parameter);
+}
+
 const digitsOf = (byte: string): string => byte.charCodeAt(0).toString(16).padStart(2, "0");
 export const byteOf = (digits: string): string => String.fromCharCode(Number.parseInt(digits, 16));
 export const escaped = (binary: string): string => binary.replace(/./gs, (byte) => `\\x${digitsOf(byte)}`);

@@ -5,7 +5,7 @@ import { bytesOf, draftOf, reformatted } from "./draft.ts";
 import { compact, indented, linesOf } from "./json.ts";
 import { patternOf, placeOf, searchFor } from "./search.ts";
 import { timeOfStreamId } from "./stream-id.ts";
-import { parseTtl } from "./ttl.ts";
+import { parseTtl } from "./durations.ts";
 
 const PIECES = [
   "",

@@ -185,6 +185,12 @@ export function idempotencyOf({ headers }: Incoming): IdempotencyEnvelope | null
   return { ...envelope, lifetime };
 }
 
+export function withoutIdempotencyKey<R extends Request>(request: R): R {
+  const { incoming } = request;
+  const headers = { ...incoming.headers, "idempotency-key": undefined, "idempotency-expires": undefined };
+  return { ...request, incoming: { ...incoming, headers } };
+}
+
 export function malformed(where: string, message: string): HttpProblem {
   return problem("bad-request", `Malformed: ${where}: ${message}.`);
 }

@@ -1,6 +1,6 @@
 /** Everything under /v1/keyspaces/{keyspace}. */
 import { batchRoutes } from "./batch.ts";
-import { deleteMatchingRoute } from "./browsing/delete-matching.ts";
+import { deletionRoutes } from "./browsing/delete-matching.ts";
 import { editRoute } from "./browsing/edit.ts";
 import { inspectRoutes } from "./browsing/inspect.ts";
 import { searchRoutes } from "./browsing/search.ts";
@@ -35,7 +35,7 @@ export const DATA_ROUTES: readonly DataRoute[] = [
   ...searchRoutes,
   ...inspectRoutes,
   editRoute,
-  deleteMatchingRoute,
+  ...deletionRoutes,
   ...counterRoutes,
   ...setRoutes,
   ...listRoutes,

@@ -16,6 +16,7 @@ interface Shown {
 interface Contents {
   readonly ttl: number | null;
   readonly value: Shown;
+  readonly version?: number;
   readonly elements: readonly { readonly name: Shown; readonly value?: Shown }[];
 }
 
@@ -203,6 +204,40 @@ test("a list element is removed by index, unless the list has shifted", async ()
   expect((await contents("chores")).elements.map(({ value }) => value!.data)).toEqual(["a", "b", "c"]);
 });
 
+test("equal elements of a list are told apart by its version", async () => {
+  await run("rpush", "equal", "x", "x", "x");
+  const { elements, version } = await contents("equal");
+  const remove = { op: "removeElement", index: 1, was: elements[1]!.value!.digest, version };
+  expect([await edit("equal", remove), await edit("equal", remove)]).toEqual([204, 412]);
+  expect(await run("llen", "equal")).toBe(2);
+});
+
+test.each(["jobs", "agreed"])("in %s, an edit with an idempotency key is done once", async (keyspace) => {
+  const change = { op: "increment", by: 1 };
+  const send = async (key: string, create?: object): Promise<number> => {
+    const route = `POST /v1/keyspaces/${keyspace}/keys/once/edit`;
+    return (await ask(route, { change, create }, { ...as("root"), "idempotency-key": key })).status;
+  };
+  await run("set", `${keyspace}:once`, "earlier");
+  await run("del", `${keyspace}:once`);
+  const statuses = [await send("new", {}), await send("new", {}), await send("other", {})];
+  expect([...statuses, await send("more"), await send("more")]).toEqual([204, 204, 412, 204, 204]);
+  expect((await contents("once", keyspace)).value.data).toBe("2");
+  await run("del", `${keyspace}:once`);
+});
+
+test("a member or an entry that is gone is not removed again", async () => {
+  await run("sadd", "gone:set", "a", "b");
+  await run("xadd", "gone:stream", "1-1", "f", "v");
+  for (const [key, removal] of [
+    ["gone:set", { op: "removeMember", member: "a" }],
+    ["gone:stream", { op: "removeEntry", id: "1-1" }],
+  ] as const) {
+    const change = { ...removal, was: (await contents(key)).elements[0]!.name.digest };
+    expect([await edit(key, change), await edit(key, change)]).toEqual([204, 412]);
+  }
+});
+
 test("a set keeps its expiry when its only member is replaced, and renaming replaces no key", async () => {
   await edit("one", { op: "addMember", member: "a" }, { ttl: "1h" });
   const replace = { op: "addMember", member: "b", replaces: "a" };
@@ -285,6 +320,16 @@ describe("many keys", () => {
       cursor: null,
     });
     expect(await found("default/search?match=old:*")).toEqual(["old:1000-audit"]);
+  });
+
+  test("a deletion by names spares other keys, and those of another type", async () => {
+    await fill(3, (i) => `named:${i}`);
+    await run("sadd", "named:set", "a");
+    const { keys } = await get<{ keys: string[] }>("default/names?match=named:*");
+    await run("set", "named:late", "x");
+    const { text } = await ask("POST /v1/keyspaces/default/delete-named", { keys, type: "string" });
+    expect(JSON.parse(text)).toEqual({ deleted: 3, kept: [], error: null, handled: 4 });
+    expect(await found("default/search?match=named:*")).toEqual(["named:late", "named:set"]);
   });
 
   test("a deletion needs a pattern and the role write", async () => {

@@ -8,7 +8,7 @@ import { randomUUID } from "node:crypto";
 import * as hashCalls from "../../../../api/types/hash/calls.ts";
 import * as keyCalls from "../../../../api/types/key/calls.ts";
 import * as listCalls from "../../../../api/types/list/calls.ts";
-import { nothing, orNull } from "../../../../api/types/replies.ts";
+import { arrayOf, nothing, orNull } from "../../../../api/types/replies.ts";
 import * as setCalls from "../../../../api/types/set/calls.ts";
 import * as sortedSetCalls from "../../../../api/types/sorted-set/calls.ts";
 import * as streamCalls from "../../../../api/types/stream/calls.ts";
@@ -17,7 +17,7 @@ import { unreachable } from "../../../../core/assert.ts";
 import { isMerging } from "../../../../core/replication/replications.ts";
 import type { Reply } from "../../../../core/reply.ts";
 import { HttpProblem, httpProblem, problem } from "../../problems.ts";
-import { commandOf, noSuchKey, transact, write, type WriteRequest } from "../calls.ts";
+import { commandOf, noSuchKey, transact, withoutIdempotencyKey, write, type WriteRequest } from "../calls.ts";
 import { bounded, duration, integer, WRITING } from "../inputs.ts";
 import { bytes } from "../../../schemas/fields.ts";
 import { type DataRoute, route } from "../route.ts";
@@ -32,6 +32,12 @@ const was = z.string().nullable().optional().meta({
     "The digest that the value must still have; null: there must be none. Default: whatever it is.",
 });
 const index = z.int().min(0);
+const version = z.int().min(0).optional().meta({
+  description: "The version that the list must still have. Equal elements cannot be told apart by `was`.",
+});
+
+/** In an atomic transaction, a key that is watched at this version only has to be absent. */
+const ABSENT = 1;
 
 const op = <Name extends string, Shape extends z.ZodRawShape>(name: Name, shape: Shape) =>
   z.strictObject({ op: z.literal(name), ...shape });
@@ -42,16 +48,16 @@ const change = z.discriminatedUnion("op", [
   op("setField", { field: bytes, value: bytes, was }),
   op("removeField", { field: bytes, was }),
   op("addMember", { member: bytes, replaces: bytes.optional() }),
-  op("removeMember", { member: bytes }),
+  op("removeMember", { member: bytes, was }),
   op("setScore", { member: bytes, score: z.string(), was }),
   op("removeScore", { member: bytes, was }),
   op("pushElement", { value: bytes, at: z.enum(["head", "tail"]) }),
-  op("setElement", { index, value: bytes, was }),
-  op("removeElement", { index, was }),
+  op("setElement", { index, value: bytes, was, version }),
+  op("removeElement", { index, was, version }),
   op("appendEntry", {
     fields: bounded(1000, z.array(z.strictObject({ field: bytes, value: bytes })).min(1)),
   }),
-  op("removeEntry", { id: z.string() }),
+  op("removeEntry", { id: z.string(), was }),
   op("resolve", { token: bytes, value: bytes, field: bytes.optional() }),
   op("expire", { ttl: duration.nullable() }),
   op("rename", { to: bytes }),
@@ -92,7 +98,10 @@ function planOf({ keyOf, body: { change: edit } }: Request): Plan {
       return { calls: [setCalls.add([member]), ...removal] };
     }
     case "removeMember":
-      return { calls: [setCalls.remove([edit.member])] };
+      return {
+        calls: [setCalls.remove([edit.member])],
+        present: call("sismember", [edit.member], (reply) => (reply === 1 ? edit.member : null)),
+      };
     case "setScore":
       return {
         calls: [sortedSetCalls.add([{ member: edit.member, score: Buffer.from(edit.score) }])],
@@ -114,8 +123,13 @@ function planOf({ keyOf, body: { change: edit } }: Request): Plan {
     }
     case "appendEntry":
       return { calls: [streamCalls.append(edit.fields.map(({ field, value }) => [field, value]))] };
-    case "removeEntry":
-      return { calls: [streamCalls.remove([Buffer.from(edit.id)])] };
+    case "removeEntry": {
+      const id = Buffer.from(edit.id);
+      return {
+        calls: [streamCalls.remove([id])],
+        present: call("xrange", [id, id], (reply) => (arrayOf(reply).length > 0 ? id : null)),
+      };
+    }
     case "resolve":
       return {
         calls: [call(".resolve", [edit.token, edit.value, ...(edit.field ? [edit.field] : [])], nothing)],
@@ -141,6 +155,12 @@ const changed = (): HttpProblem =>
     hint: "Read it again.",
   });
 
+const shifted = (): HttpProblem =>
+  httpProblem("precondition-failed", {
+    message: "The list has shifted, or that element has been changed.",
+    hint: "Read it again.",
+  });
+
 /** Throws unless the key is as the editor saw it. */
 async function verify(
   { body: { change: edit, create } }: Request,
@@ -158,29 +178,51 @@ async function verify(
   if (create === undefined && !exists) throw noSuchKey();
   if (isMember === false) throw changed();
   if ((now instanceof Uint8Array ? digestOf(now) : null) !== (expected ?? null))
-    throw expected === null ? taken() : changed();
+    throw expected === null ? taken() : "index" in edit ? shifted() : changed();
+}
+
+/** Null: a watched key has changed, and nothing was done. */
+async function attempt(
+  request: Request,
+  calls: readonly Call<unknown>[],
+  watchedAt?: number,
+): Promise<readonly Reply[] | null> {
+  const { key } = request;
+  const watched = watchedAt === undefined ? [] : [{ key, version: watchedAt }];
+  try {
+    return await transact(
+      request,
+      calls.map((each) => commandOf(key, each)),
+      watched,
+      { mode: "atomic" },
+    );
+  } catch (error) {
+    if (error instanceof HttpProblem && error.body.error.code === "precondition-failed") return null;
+    throw error;
+  }
 }
 
 async function editAtomically(request: Request, ask: Ask, plan: Plan): Promise<void> {
-  const {
-    key,
-    body: { change: edit, create },
-  } = request;
-  const isConditional = create !== undefined || "was" in edit || "replaces" in edit;
-  const expiry = create?.ttl === undefined ? [] : [keyCalls.expire(create.ttl)];
-  const commands = [...plan.calls, ...expiry].map((each) => commandOf(key, each));
-  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const watched = isConditional ? [{ key, version: await ask(keyCalls.version()) }] : [];
+  const { change: edit, create } = request.body;
+  if (create !== undefined) {
+    const expiry = create.ttl === undefined ? [] : [keyCalls.expire(create.ttl)];
+    if ((await attempt(request, [...plan.calls, ...expiry], ABSENT)) === null) throw taken();
+    return;
+  }
+  const seenVersion = "index" in edit ? edit.version : undefined;
+  if (!("was" in edit || "replaces" in edit) && seenVersion === undefined) {
     await verify(request, ask, plan);
-    let replies: readonly Reply[] | null;
-    try {
-      replies = await transact(request, commands, watched, { mode: "atomic" });
-    } catch (error) {
-      if (error instanceof HttpProblem && error.body.error.code === "precondition-failed") continue;
-      throw error;
-    }
+    const replies = await attempt(request, plan.calls);
     if (edit.op === "rename" && replies?.[0] === 0) throw taken();
-    if (replies !== null) return;
+    return;
+  }
+  // Each attempt watches another version, so a shard would take it for another request under the same key.
+  const checked = withoutIdempotencyKey(request);
+  for (let left = ATTEMPTS; left > 0; left--) {
+    const now = await ask(keyCalls.version());
+    await verify(request, ask, plan);
+    if (now !== (seenVersion ?? now)) throw shifted();
+    if ((await attempt(checked, plan.calls, now)) !== null) return;
   }
   throw httpProblem("precondition-failed", {
     message: "The key changes too often to check what would be overwritten.",
@@ -227,8 +269,10 @@ export const editRoute: DataRoute = route("POST /keys/{key}/edit", {
   summary: "Change a key or one of its elements, unless somebody else has",
   description:
     "The key keeps its expiry. Check and change are one atomic step, except in keyspaces that merge. " +
-    "If other parts of the key change meanwhile, it makes up to 20 attempts.",
+    "If other parts of the key change meanwhile, it makes up to 20 attempts. " +
+    "An edit with `was` or `replaces` needs no idempotency key: its repetition is refused.",
   query: WRITING,
+  headers: ["idempotency-key"],
   body,
   answers: {
     204: { description: "Done.", schema: null },

@@ -1,6 +1,7 @@
 /** One key of any type: what it holds, and where. */
 import { z } from "zod";
 import { call } from "../../../../api/types/call.ts";
+import * as keyCalls from "../../../../api/types/key/calls.ts";
 import { bytesOf } from "../../../../api/types/replies.ts";
 import { promisesOf } from "../../../../core/replication/replications.ts";
 import { problem } from "../../problems.ts";
@@ -25,6 +26,7 @@ const inspect = route("GET /keys/{key}/contents", {
       schema: summary.extend({
         value: shown.optional(),
         siblings,
+        version: z.int().optional().meta({ description: "Of a list, from before its elements were read." }),
         elements: z.array(element),
         cursor: cursorOut,
       }),
@@ -38,7 +40,8 @@ const inspect = route("GET /keys/{key}/contents", {
     if (found === null) throw noSuchKey();
     const withSiblings = incoming.keyspace.conflicts === "siblings";
     const wanted = { pattern: patternOf(query), cursor: query.cursor, limit: query.limit, withSiblings };
-    const body = { ...found, ...(await elementPage(ask, found.type, wanted)) };
+    const version = found.type === "list" ? await ask(keyCalls.version()) : undefined;
+    const body = { ...found, version, ...(await elementPage(ask, found.type, wanted)) };
     if (found.type !== "string") return { body };
     // One byte more than is shown tells whether that is all.
     const head = await ask(call("getrange", [0, SHOWN_BYTES], bytesOf));

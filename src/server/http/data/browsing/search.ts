@@ -54,6 +54,19 @@ const tree = route("GET /tree", {
   },
 });
 
+const allNames = route("GET /names", {
+  id: "listKeyNames",
+  group: "Browsing",
+  summary: "Only the names of the keys that fit a pattern, in byte order",
+  description: "One step of about 40,000 keys; go on until the cursor is null.",
+  query: SEARCH,
+  answers: answering("The matches of this step.", { keys: z.array(bytesOut), cursor: cursorOut }),
+  async run(request) {
+    const { keys, cursor } = await walk(request);
+    return { body: { keys: keys.toSorted().map((key) => jsonOf(binaryBytes(key))), cursor } };
+  },
+});
+
 type PageRequest = Checked<Search & { readonly limit: number }, unknown>;
 
 /** The first `limit` matches in byte order, as binary strings. */
@@ -133,4 +146,4 @@ const size = route("GET /size", {
   },
 });
 
-export const searchRoutes: readonly DataRoute[] = [search, tree, prefixes, size];
+export const searchRoutes: readonly DataRoute[] = [search, tree, allNames, prefixes, size];

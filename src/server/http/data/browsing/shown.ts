@@ -50,7 +50,7 @@ export const asking =
   async (sent) =>
     sent.decode(await read(request, commandOf(key, sent)));
 
-const TYPE = call("type", [], (status) => (status as Status).text as TypeName | "none");
+export const TYPE = call("type", [], (status) => (status as Status).text as TypeName | "none");
 
 export const summary = z.strictObject({
   type: keyType,
