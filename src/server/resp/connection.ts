@@ -41,6 +41,7 @@ import {
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
 import { FramingError, RequestParser } from "./parser.ts";
+import { reasonToHangUp, whileStarting } from "./passing-refusals.ts";
 import { Runs } from "./runs.ts";
 import type { Recipient } from "./recipient.ts";
 import type { Command, LoginCommand, ReplyMode, ServerContext, SubscriptionCommand } from "./session.ts";
@@ -364,7 +365,9 @@ export class RespConnection implements MultiClient {
     const refusal = this.forbidden(command, args, database);
     if (refusal !== null) {
       this.server.shared.monitoring.rejected(command.name);
-      this.#multi.refuse(refusal);
+      const instead = this.queued < 0 ? whileStarting(command, refusal) : null;
+      if (instead !== null) this.reply(instead);
+      else if (this.queued >= 0 || !this.hangsUp(command, refusal)) this.#multi.refuse(refusal);
       return;
     }
     const notNow =
@@ -504,7 +507,7 @@ export class RespConnection implements MultiClient {
       else answerLater(reply);
     });
     if (atOnce !== undefined) {
-      this.reply(atOnce);
+      if (!this.hangsUp(command, atOnce)) this.reply(atOnce);
       return;
     }
     const slot = new LaterSlot(this.version, this.replyMode !== "on" && command.kind === "login", bytes);
@@ -512,7 +515,8 @@ export class RespConnection implements MultiClient {
     this.#inputBytes += bytes;
     const resume = this.hold();
     answerLater = (reply) => {
-      this.#answerLater(slot, reply);
+      if (this.hangsUp(command, reply)) this.#dropFrom(slot);
+      else this.#answerLater(slot, reply);
       resume();
     };
     this.#limits.needsLogin = false;
@@ -683,12 +687,22 @@ export class RespConnection implements MultiClient {
 
   cutOffAt(operation: RunningCommand): void {
     this.#window.abandoned();
-    if (this.#closed) return;
+    this.#dropFrom(operation);
+  }
+
+  hangsUp(command: Command, reply: Output): boolean {
+    const reason = reasonToHangUp(command, reply, this.keptLocks);
+    if (reason !== null) this.dismiss(reason);
+    return reason !== null;
+  }
+
+  #dropFrom(slot: Slot): void {
+    if (!this.#slots.has(slot)) return;
     this.#parser.stop();
     this.order.stop();
     this.#intake.dropHeld();
-    this.subscriberOutput.dropFrom(operation);
-    this.#slots.dropFrom(operation);
+    this.subscriberOutput.dropFrom(slot);
+    this.#slots.dropFrom(slot);
     this.#scheduleFlush();
   }
 

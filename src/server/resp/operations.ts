@@ -14,6 +14,7 @@ import { carriesValues } from "../../node/calls/key-groups.ts";
 import type { DataCommand } from "./command-facts.ts";
 import { PUBLICATIONS, type Route, routeOf, type Sender } from "./lanes.ts";
 import { type CommandOrder, PipelinedCommand } from "./order.ts";
+import { publishes } from "./passing-refusals.ts";
 import type { Member, Runs } from "./runs.ts";
 import type { ScriptCalls } from "./script-calls.ts";
 import { callOptionsFor, callOptionsOf, forScripts } from "./session/call-options.ts";
@@ -50,6 +51,8 @@ export interface OperationClient extends Session, Dismissible {
   answer(operation: RunningCommand, reply: Reply): void;
   /** Neither this operation nor any behind it is answered, and none of these starts. */
   cutOffAt(operation: RunningCommand): void;
+  /** True: the client is being disconnected, and must not get this reply. */
+  hangsUp(command: Command, reply: Reply): boolean;
 }
 
 interface OperationServer extends ServerContext {
@@ -327,15 +330,17 @@ export class OrderedOperation extends RunningCommand {
   }
 
   override findRoute(): Route | null {
-    const { name } = this.command;
-    return name === "publish" || name === "spublish" ? PUBLICATIONS : null;
+    return publishes(this.command) ? PUBLICATIONS : null;
   }
 
   protected execute(): void {
     this.#command.run(
       this.connection,
       this.args,
-      (reply) => this.connection.answer(this, reply),
+      (reply) =>
+        this.connection.hangsUp(this.command, reply)
+          ? this.connection.cutOffAt(this)
+          : this.connection.answer(this, reply),
       this.database,
     );
   }

@@ -43,6 +43,10 @@ export class SlotQueue {
     if (--this.#length === 0) this.clear();
   }
 
+  has(slot: Slot): boolean {
+    return this.#before((each) => each === slot).count < this.#length;
+  }
+
   dropFrom(slot: Slot): void {
     const { last, count } = this.#before((each) => each === slot);
     if (last === undefined) this.#first = undefined;

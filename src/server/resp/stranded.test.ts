@@ -69,3 +69,20 @@ test("commands not yet started are refused at once when their client is being di
   ]);
   expect(node.calls).toBe(1);
 });
+
+test("a client whose messages cannot be published gets its earlier replies, no error, and is disconnected", async () => {
+  const node = new FakeNode({ shards: 1 });
+  const running = await startServer({ node });
+  onTestFinished(() => running.close());
+  node.channels.publish = (_channel, _message, done) => void setImmediate(done, failureReply("timeout"));
+  node.channels.join = (_channel, done) => void setImmediate(done, failureReply("unreachable"));
+  for (const refused of ["PUBLISH a 1\r\nPUBLISH a 2", "SUBSCRIBE a"]) {
+    const client = await running.connect();
+    let received = "";
+    client.socket.on("data", (chunk) => (received += String(chunk)));
+    client.write(`SET before 1\r\n${refused}\r\nSET after 1\r\n`);
+    await client.closed;
+    expect(received).toBe("+OK\r\n");
+  }
+  expect(await (await running.connect()).call("GET", "after")).toBeNull();
+});

@@ -83,8 +83,11 @@ test("a node without the current users admits nobody, and never calls a valid pa
 
   const peer = { host: "127.0.0.1", port: (await freePorts(1))[0]! };
   const joiner = await start("n2", { join: [peer] });
-  for (const command of ["CONFIG SET notify-keyspace-events KEA", "SUBSCRIBE news", "GET a"])
+  for (const command of ["CONFIG SET notify-keyspace-events KEA", "GET a"])
     expect(await replyOf(joiner, ...command.split(" "))).toMatch(/^-CLUSTERDOWN .*is starting: waiting for/);
+  expect(await replyOf(joiner, "INFO")).toMatch(/^# Persistence\r\nloading:1\r\n[^#]*$/);
+  for (const command of ["SUBSCRIBE news", "PUBLISH news a"])
+    await expect(replyOf(joiner, ...command.split(" "))).rejects.toThrow("the connection closed");
   expect(await statusOf(joiner, "/v1/users")).toBe(503);
   expect(await statusOf(joiner, "/v1/status")).toBe(200);
   const login = {

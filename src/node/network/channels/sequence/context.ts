@@ -19,7 +19,7 @@ export interface SequenceContext {
   readonly self: NodeId;
   readonly incarnation: number;
   readonly clock: Clock;
-  /** For how long a caller waits while nothing moves. */
+  /** For how long a caller waits at a node that is cut off, or has no sequencer. */
   readonly timeout: Millis;
   readonly audience: Audience;
   /** The term of the system group, and its leader if that is known. */
@@ -42,6 +42,3 @@ export const TICK_MS = 200;
 
 /** Bytes under way on one link. More would delay the heartbeats that share it. */
 export const WINDOW_BYTES = 1 << 20;
-
-/** The rate of the slowest link that is not taken for a dead one, in bytes a millisecond. */
-export const SLOWEST_LINK = 1000;

@@ -94,7 +94,6 @@ export class SequenceCopy {
       previousTerm,
       commit,
       end: tail.last,
-      isFull: false,
       entries,
     };
   }

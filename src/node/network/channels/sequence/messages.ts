@@ -54,8 +54,6 @@ type Messages = {
     readonly commit: number;
     /** The sender's last index. */
     readonly end: number;
-    /** Publishers wait for a slow node, and should not give up. */
-    readonly isFull: boolean;
     readonly entries: readonly Entry[];
   };
   reset: { readonly index: number; readonly indexTerm: number; readonly summary: Summary };
@@ -92,7 +90,7 @@ export function encodeMessage(message: Message): Bytes {
       writeStanding(message.standing);
       break;
     case "append":
-      write(message.previous, message.previousTerm, message.commit, message.end, message.isFull);
+      write(message.previous, message.previousTerm, message.commit, message.end);
       for (const { term, origin, life, number, body } of message.entries) {
         write(term, origin, life, number);
         writer.payload(body);
@@ -143,10 +141,9 @@ function readMessage(reader: ByteReader): Message {
     case "append": {
       const entries: Entry[] = [];
       const [round, previous, previousTerm, commit, end] = [read(), read(), read(), read(), read()];
-      const isFull = flag();
       while (reader.remaining > 0)
         entries.push({ term: read(), origin: read(), life: read(), number: read(), body: readBody(reader) });
-      return { type, term, round, previous, previousTerm, commit, end, isFull, entries };
+      return { type, term, round, previous, previousTerm, commit, end, entries };
     }
     case "reset": {
       const [index, indexTerm, unbrokenSince, messages] = [read(), read(), read(), read()];

@@ -170,6 +170,32 @@ test("a burst waits for subscribers behind a slow link", () => {
   expect(room.shortfalls()).toEqual([]);
 });
 
+test("a burst that waits for a slow link delays no small publisher at another node", () => {
+  const room = new Room();
+  const { leader, followers } = room;
+  const [slow, other] = followers;
+  room.publish(other!);
+  room.cluster.network.setDelay(leader.name, slow!.name, { min: 250, max: 250 });
+  for (let i = 0; i < 30; i++) room.send(leader, MIB);
+  for (let i = 0; i < 10; i++, room.pass(100)) expect(room.publish(other!, 4, "news", 10)).toBe("ok");
+  expect(room.outcomes.size).toBeLessThan(30);
+});
+
+test("a publisher behind a slow link waits beyond the timeout", () => {
+  const room = new Room();
+  const { followers } = room;
+  // The simulated network has no bandwidth, so the frames are held as if behind a large one.
+  const sequence = followers[0]!.node!.channels.sequence!;
+  const pages: (() => void)[] = [];
+  const onMessage = sequence.onMessage.bind(sequence);
+  sequence.onMessage = (from, message) => void pages.push(() => onMessage(from, message));
+  room.send(followers[0]!);
+  room.pass(8000);
+  sequence.onMessage = onMessage;
+  for (const page of pages) page();
+  expect(room.shortfalls()).toEqual([]);
+});
+
 test("a node that is left behind tells its subscribers, also if no message follows", () => {
   const room = new Room();
   const { leader, followers } = room;

@@ -8,7 +8,7 @@ import type { Millis } from "../../../../core/replication/machine.ts";
 import type { Failure } from "../../../../core/reply.ts";
 import type { TimerHandle } from "../../../../core/world.ts";
 import { failureReply } from "../../../../data/engine/failures.ts";
-import { type SequenceContext, SLOWEST_LINK, TICK_MS } from "./context.ts";
+import { type SequenceContext, TICK_MS } from "./context.ts";
 import { SequenceCopy, type Page } from "./copy.ts";
 import type { Message } from "./messages.ts";
 import type { ChannelMessage, ShardNumber } from "./parts.ts";
@@ -36,7 +36,7 @@ export interface SequenceStatus {
 const NO_MAJORITY = "Channels need a majority of the voting nodes, and a leader among them.";
 const UNSENT = failureReply("unreachable", NO_MAJORITY);
 const UNCONFIRMED = failureReply("timeout", `The message is not confirmed. ${NO_MAJORITY}`);
-/** While other messages flow, a caller waits for so many timeouts. */
+/** A node that has a sequencer waits for so many timeouts, since a slow link holds it up only for a while. */
 const MAX_TIMEOUTS = 12;
 /** For so long after a node is asked to join, it counts as one with subscribers. */
 const EXPECTING_TICKS = 10;
@@ -58,6 +58,8 @@ export class ChannelSequence {
   #isTaking = false;
   #expectingTicks = 0;
   #stalledTicks = 0;
+  /** For how long it has been without a sequencer or a majority. */
+  #lostTicks = 0;
   #hasGivenUp = false;
   #timer: TimerHandle | null = null;
   #closed = false;
@@ -254,7 +256,6 @@ export class ChannelSequence {
     if (page.type === "reset" || this.#closed) return;
     if (!isTaken) return this.#tellStanding(page.round);
     this.#round = page.round;
-    if (page.isFull) this.#stalledTicks = 0;
     if (!this.#isConnected) {
       this.#isConnected = true;
       this.#submissions.connect((submit) => {
@@ -329,7 +330,8 @@ export class ChannelSequence {
     if (this.#leader !== self) this.#copy.tail.trim(this.#copy.commit, clock.now());
     if (this.#leader !== self && this.#leader !== null && !this.#isConnected) this.#tellStanding(0);
     const isWaiting = !this.#submissions.isEmpty || this.#waiters.size > 0;
-    this.#stalledTicks = isWaiting && this.#sequencer?.isFull !== true ? this.#stalledTicks + 1 : 0;
+    this.#stalledTicks = isWaiting ? this.#stalledTicks + 1 : 0;
+    this.#lostTicks = !this.#isConnected || this.#context.isCutOff() ? this.#lostTicks + 1 : 0;
     if (this.#stalledTicks > 1) this.#context.wake();
     this.#submissions.tick();
     this.#expectingTicks = Math.max(0, this.#expectingTicks - 1);
@@ -339,13 +341,11 @@ export class ChannelSequence {
   #expire(): void {
     const { timeout } = this.#context;
     const stalled = this.#stalledTicks * TICK_MS;
-    for (const waiter of this.#waiters) {
-      const waited = ++waiter.ticks * TICK_MS;
-      if (Math.min(waited, stalled) > timeout || waited > MAX_TIMEOUTS * timeout)
-        this.#end(waiter, waiter.failure);
-    }
-    const transfer = this.#isConnected ? this.#submissions.bytesUnderWay / SLOWEST_LINK : 0;
-    if (this.#submissions.isEmpty || stalled <= timeout + transfer) return;
+    // Half of it may have gone by before the loss of a link is noticed.
+    const patience = this.#lostTicks * TICK_MS > timeout / 2 ? timeout : MAX_TIMEOUTS * timeout;
+    for (const waiter of this.#waiters)
+      if (++waiter.ticks * TICK_MS > patience) this.#end(waiter, waiter.failure);
+    if (this.#submissions.isEmpty || stalled <= patience) return;
     this.#stalledTicks = 0;
     this.#hasGivenUp = true;
     this.#submissions.abandon(UNCONFIRMED, UNSENT);

@@ -1,12 +1,17 @@
 /** Numbers the batches of all nodes during one term, and sends them on at a pace that subscribers can follow. */
 import type { NodeId } from "../../../../core/ids.ts";
-import { type SequenceContext, SLOWEST_LINK, TICK_MS, WINDOW_BYTES } from "./context.ts";
+import { type SequenceContext, TICK_MS, WINDOW_BYTES } from "./context.ts";
 import type { SequenceCopy } from "./copy.ts";
 import { type Entry, type Message, OPENING, type Standing } from "./messages.ts";
 import { NO_PARTS } from "./parts.ts";
 
 /** Publishers wait while the subscribers of a node are so far behind. */
 const MAX_LAG_BYTES = 8 << 20;
+/** Up to this lag small batches of other nodes pass a burst, so that it slows only its own node's publishers. */
+const MAX_LAG_OF_SMALL_BYTES = 40 << 20;
+const SMALL_BYTES = 16 << 10;
+/** The rate of the slowest link that is not taken for a dead one, in bytes a millisecond. */
+const SLOWEST_LINK = 1000;
 /** Nobody waits for a node that has been silent for so long. */
 const PATIENCE_MS = 1000;
 
@@ -49,11 +54,6 @@ export class Sequencer {
 
   get followers(): readonly NodeId[] {
     return [...this.#followers.keys()];
-  }
-
-  /** A majority has all that is numbered, and publishers wait only for slow subscribers. */
-  get isFull(): boolean {
-    return this.#waiting.length > 0 && this.#copy.commit === this.#copy.tail.last;
   }
 
   onStanding(node: NodeId, round: number, standing: Standing): void {
@@ -103,7 +103,7 @@ export class Sequencer {
       if (!isMember(node)) this.#followers.delete(node);
       // The last page or its acknowledgement may be lost.
       const isSilent = (isInDoubt || heard < sent) && follower.silentTicks++ > 0;
-      if ((isSilent || this.isFull) && isUp(node)) this.#send(follower, sent);
+      if (isSilent && isUp(node)) this.#send(follower, sent);
     }
     this.advance();
   }
@@ -120,13 +120,25 @@ export class Sequencer {
     const voters = this.#context.voters();
     for (;;) {
       this.#commit(voters);
-      if (this.#waiting.length === 0 || copy.tail.bytes(Math.min(slowest, copy.heard)) >= MAX_LAG_BYTES)
-        break;
-      copy.add(this.#waiting.shift()!);
+      const next = this.#nextAt(copy.tail.bytes(Math.min(slowest, copy.heard)));
+      if (next === undefined) break;
+      copy.add(next);
     }
     for (const follower of followers) this.#feed(follower);
     copy.tail.trim(Math.min(slowest, copy.commit), this.#context.clock.now());
     this.#isAdvancing = false;
+  }
+
+  /** Takes the batch that may be numbered while subscribers are so far behind. */
+  #nextAt(lag: number): Entry | undefined {
+    if (lag < MAX_LAG_BYTES) return this.#waiting.shift();
+    if (lag >= MAX_LAG_OF_SMALL_BYTES) return undefined;
+    const held = new Set<number>();
+    for (const [at, { origin, body }] of this.#waiting.entries()) {
+      if (body.length > SMALL_BYTES) held.add(origin);
+      else if (!held.has(origin)) return this.#waiting.splice(at, 1)[0];
+    }
+    return undefined;
   }
 
   #isAwaited({ node, listens, silentTicks, match, sent }: Follower): boolean {
@@ -192,6 +204,6 @@ export class Sequencer {
     const decides = voters.length <= 3 && voters.includes(self) && voters.includes(node);
     follower.commit =
       decides && follower.sent >= this.#opening ? follower.sent : Math.min(copy.commit, follower.sent);
-    send(node, { ...page, commit: follower.commit, isFull: this.isFull });
+    send(node, { ...page, commit: follower.commit });
   }
 }

@@ -22,7 +22,7 @@ const BATCH_BYTES = 64 << 10;
 
 export class Submissions {
   /** Of the batches that are not known to be committed. */
-  bytesUnderWay = 0;
+  #bytesUnderWay = 0;
   readonly #context: SequenceContext;
   /** Null while no sequencer is known to listen. */
   #send: ((submit: Submit) => void) | null = null;
@@ -73,7 +73,7 @@ export class Submissions {
   settle(number: number): void {
     while (this.#batches.length > 0 && this.#batches[0]!.number <= number) {
       const { body, dones } = this.#batches.shift()!;
-      this.bytesUnderWay -= body.length;
+      this.#bytesUnderWay -= body.length;
       this.#flushSoon();
       this.#context.audience.after(() => {
         for (const done of dones) done(null);
@@ -84,7 +84,7 @@ export class Submissions {
   abandon(sent: Failure, unsent: Failure): void {
     const batches = this.#batches.splice(0);
     const waiting = this.#unsent.splice(0).slice(this.#head);
-    this.#head = this.bytesUnderWay = 0;
+    this.#head = this.#bytesUnderWay = 0;
     for (const { dones } of batches) for (const done of dones) done(sent);
     for (const { done } of waiting) done(unsent);
   }
@@ -101,12 +101,12 @@ export class Submissions {
 
   #flush(): void {
     // A node that is alone commits at once, and must still leave room for others in its turn.
-    let room = WINDOW_BYTES - this.bytesUnderWay;
+    let room = WINDOW_BYTES - this.#bytesUnderWay;
     while (this.#send !== null && room > 0 && this.#head < this.#unsent.length) {
       const batch = this.#nextBatch();
       const after = this.#batches.at(-1)?.number ?? 0;
       this.#batches.push(batch);
-      this.bytesUnderWay += batch.body.length;
+      this.#bytesUnderWay += batch.body.length;
       room -= batch.body.length;
       this.#submit(batch, after);
     }
