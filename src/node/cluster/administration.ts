@@ -32,7 +32,7 @@ import { encodeAdminFrame } from "../network/peers/frames.ts";
 import type { Inquiry } from "../network/peers/inquiries.ts";
 import { askEach, PeerQuestions, type Silence } from "../network/peers/questions.ts";
 import { SeenRequests } from "../network/peers/seen-requests.ts";
-import { NO_ETCD } from "../replicas/external.ts";
+import { type ExternalEngine, NO_ETCD } from "../replicas/external.ts";
 import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
 import { NO_OPERATION, Request } from "../replicas/request.ts";
 import type { Deadlines } from "../requests/deadlines.ts";
@@ -40,6 +40,7 @@ import { whyStopped } from "../requests/unanswered.ts";
 import { settingAt } from "../settings.ts";
 import { afterSplit } from "../moving/splitting/awaiting-split.ts";
 import { placesShards, recordDownNodes } from "./down-nodes.ts";
+import { dropExternal, type DropRequest } from "./external-drop.ts";
 import type { Leaderships } from "./leaderships.ts";
 import { transferAsAsked } from "./manual-transfer.ts";
 import { untilFollowed } from "./setting-notices.ts";
@@ -88,6 +89,7 @@ const INQUIRY_MS = 1500;
 
 export interface AdministrationParts {
   readonly deadlines: Pick<Deadlines, "watch" | "answered">;
+  readonly external: Pick<ExternalEngine, "erase">;
   readonly leaderships: Pick<Leaderships, "describe" | "onManualTransfer">;
 
   readonly ranges: Pick<RangeKeeper, "onTraffic">;
@@ -164,14 +166,8 @@ export class Administration {
       this.#handOver(request, request.spec.name, done);
       return;
     }
-    if (request.type === "keyspace-drop" && request.force !== true) {
-      refuseDrop(this.#node, request.name, (refusal) =>
-        refusal === null ? this.#handOver(request, request.name, done) : done({ ok: false, ...refusal }),
-      );
-      return;
-    }
     if (request.type === "keyspace-drop") {
-      this.#handOver(request, request.name, done);
+      this.#drop(request, done);
       return;
     }
     if (request.type === "keyspace-take-over" || request.type === "migration-start") {
@@ -259,6 +255,25 @@ export class Administration {
       this.readCatalog(answer);
     };
     attempt();
+  }
+
+  #drop(request: DropRequest, done: (result: AdminResult) => void): void {
+    const { name, force } = request;
+    const drop = (answer: (result: AdminResult) => void): void => this.#handOver(request, name, answer);
+    const isInEtcd = (catalog: Catalog): boolean =>
+      isExternal(keyspaceNamed(catalog, name)?.replication ?? "raft");
+    if (isInEtcd(this.#node.table().catalog))
+      // Without a majority the drop would fail, and so nothing may be erased.
+      this.#withCurrentCatalog(done, (catalog) =>
+        isInEtcd(catalog)
+          ? dropExternal(this.#parts.external, this.#node.table, request, drop, done)
+          : this.#drop(request, done),
+      );
+    else if (force === true) drop(done);
+    else
+      refuseDrop(this.#node, name, (refusal) =>
+        refusal === null ? drop(done) : done({ ok: false, ...refusal }),
+      );
   }
 
   #handOver(request: HandoverRequest, name: string, done: (result: AdminResult) => void): void {

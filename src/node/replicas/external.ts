@@ -22,6 +22,8 @@ export interface ExternalEngine {
   take(request: Request): void;
   /** Kept current for as long as somebody asks for it; null until it has begun. */
   history(group: GroupId): History | null;
+  /** Deletes all that is stored for a keyspace. `problem`: why that may not have happened. */
+  erase(keyspace: string, done: (problem: string | null) => void): void;
   /** Why histories stand still, or null. */
   cutOff(): string | null;
   status(): ExternalStatus;
@@ -33,6 +35,7 @@ export const NO_ETCD = "This node knows no etcd: start all nodes with etcd.endpo
 export const NO_ENGINE: ExternalEngine = {
   take: (request) => request.giveUp("contradiction", NO_ETCD),
   history: () => null,
+  erase: (_keyspace, done) => done(NO_ETCD),
   cutOff: () => null,
   status: () => ({ store: null, problem: "etcd.endpoints is not set" }),
   close: () => undefined,

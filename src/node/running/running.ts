@@ -265,6 +265,7 @@ export class Running {
     this.#leaderships = new Leaderships(node, loads, elections);
     this.administration = new Administration(node, {
       deadlines: requests.deadlines,
+      external: this.external,
       leaderships: this.#leaderships,
       ranges: this.#ranges,
     });

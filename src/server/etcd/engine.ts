@@ -110,6 +110,13 @@ export class EtcdEngine implements ExternalEngine {
     return feed.history;
   }
 
+  erase(keyspace: string, answer: (problem: string | null) => void): void {
+    void this.#store.erase(keyspace).then(
+      () => answer(null),
+      (error: unknown) => answer(`etcd has not confirmed the deletion (${(error as Error).message}).`),
+    );
+  }
+
   cutOff(): string | null {
     const { outage } = this.#store.client;
     return outage === null ? null : `it cannot reach etcd (${outage})`;

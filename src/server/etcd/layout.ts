@@ -55,6 +55,8 @@ export function rowOfKey(key: string): RowName {
   return { keyspace: key.slice(0, colon), kind: "keys", id: key.slice(colon + 1) };
 }
 
+export const FOLDERS = ["keys", "sessions", "requests", "due", "removed"] as const;
+
 export class Paths {
   readonly #prefix: string;
 
@@ -62,7 +64,7 @@ export class Paths {
     this.#prefix = prefix;
   }
 
-  folder(keyspace: string, name: RowName["kind"] | "due" | "removed"): string {
+  folder(keyspace: string, name: (typeof FOLDERS)[number]): string {
     return `${this.#prefix}${keyspace}/${name}/`;
   }
 

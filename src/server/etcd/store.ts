@@ -7,6 +7,7 @@ import {
   decodeRow,
   encodeChanges,
   encodeRow,
+  FOLDERS,
   keyOfRow,
   type Paths,
   type Row,
@@ -151,6 +152,13 @@ export class EtcdStore {
         put(paths.changes(keyspace), encodeChanges([{ revision: 1, changes: [{ kind: "flush" }] }])),
       ],
     });
+  }
+
+  /** Names each folder, since the prefix of another cluster may begin with that of this keyspace. */
+  async erase(keyspace: string): Promise<void> {
+    const { paths } = this;
+    const folders = FOLDERS.map((name) => within(paths.folder(keyspace, name)));
+    await this.client.write({ success: [...folders, only(paths.changes(keyspace))].map(remove) });
   }
 
   /** Removes some rows that have expired. True: there are more. */

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { loneNode, TestAuthority } from "../../../src/cli/admin/certs/certs.testkit.ts";
+import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { KvorumError } from "../../../src/core/errors.ts";
 import { assembleView, unjoined } from "../../../src/node/report/cluster-view.ts";
 import { diagnose } from "../../../src/node/report/diagnosis.ts";
@@ -108,6 +109,30 @@ describe.skipIf(lacks("etcd"))("etcd", () => {
     expect(await take(watch, counts.length)).toEqual(
       expected.map((value) => ({ kind: "set", key: "n", value })),
     );
+  });
+
+  test("a drop deletes the keyspace's data and no other, or fails", async () => {
+    const [etcd] = await scene.etcd();
+    const { db, http } = await scene.site({ endpoints: [etcd.url] });
+    const neighbour = await scene.site({ endpoints: [etcd.url], prefix: "/kvorum/flags/other/" });
+    await Promise.all([
+      db.flags.set("k", "secret"),
+      db.ids.increment("n"),
+      neighbour.db.flags.set("k", "kept"),
+    ]);
+    const drop = async (...words: string[]) => {
+      const { run, out, err } = fakeProcess();
+      return [await run("keyspace", "drop", ...words, "--yes", "--url", http), out() + err()];
+    };
+    const count = async (folder: string) => Number((await etcd.call("kv/range", within(folder))).count ?? 0);
+
+    expect(await drop("flags")).toEqual([0, expect.stringMatching(/^ok/)]);
+    expect(await count("/kvorum/flags/")).toBe(await count("/kvorum/flags/other/"));
+    expect([await db.ids.get("n"), await neighbour.db.flags.get("k")]).toEqual([1, "kept"]);
+
+    await etcd.kill();
+    expect(await drop("ids")).toEqual([1, expect.stringContaining("was not dropped")]);
+    expect(await drop("ids", "--force")).toEqual([0, expect.stringContaining("etcd may still have keys")]);
   });
 
   test("lost answers and late writes apply nothing twice, and tokens never decrease", async () => {
