@@ -82,7 +82,7 @@ export interface KeyspaceProgress {
   readonly keyspace: string;
   /** The replicas that each shard should have. */
   readonly wanted: number;
-  /** The complete copies of the shard that has the fewest; those on lost nodes do not count. */
+  /** The complete copies of the shard that has the fewest; those on nodes that are down do not count. */
   readonly copies: number;
   /** How many shards have fewer copies than wanted. */
   readonly underReplicated: number;

@@ -15,8 +15,8 @@ test("a stand-in is not among the replicas", () => {
 test.each([
   [true, ["holder", "holder", "holder"], "replicas are equal"],
   [false, ["holder", "holder", "unreachable"], "replicas differ"],
-  [true, ["holder", "holder", "unreachable"], "unknown for n3"],
-  [true, ["holder", "holder", "failed"], "unknown for n3"],
+  [null, ["holder", "holder", "unreachable"], "unknown for n3"],
+  [null, ["holder", "holder", "failed"], "unknown for n3"],
   [true, ["holder", "holder", "unreachable", "stand-in"], "hints wait at n4"],
   [true, ["holder", "holder", "holder", "stand-in"], "hints wait at n4"],
   [null, ["holder", "unreachable", "unreachable", "stand-in"], "hints wait at n4"],

@@ -26,12 +26,9 @@ export function lagOf(shard: Copies<Copy>): string | null {
   const standIns = standInsOf(shard);
   if (standIns.length > 0) return `hints wait at ${standIns.join(", ")}`;
   if (shard.equal === false) return "replicas differ";
-  if (shard.equal === true) {
-    const silent = shard.replicas.filter(({ role }) => role === "unreachable" || role === "failed");
-    return silent.length === 0
-      ? "replicas are equal"
-      : `unknown for ${silent.map(({ node }) => node).join(", ")}`;
-  }
+  if (shard.equal === true) return "replicas are equal";
   const lags = shard.replicas.flatMap(({ lag }) => lag ?? []);
-  return lags.length === 0 ? null : plural(Math.max(...lags), "entry", "entries");
+  if (lags.length > 0) return plural(Math.max(...lags), "entry", "entries");
+  const silent = shard.replicas.filter(({ role }) => role === "unreachable" || role === "failed");
+  return silent.length === 0 ? null : `unknown for ${silent.map(({ node }) => node).join(", ")}`;
 }

@@ -21,6 +21,7 @@ test("one node grown to three is replicated with no command, and survives the fi
   story.host("n1").crash();
   story.pass(2000);
   story.expectKept("");
+  expect(story.statusOf("n2").placement!.keyspaces).toMatchObject([{ copies: 2 }]);
 });
 
 test.each(REPLICATIONS)("%s: a dead node is replaced, and gets its share when it returns", (replication) => {

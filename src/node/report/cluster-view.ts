@@ -68,8 +68,8 @@ export interface ShardView {
   /** What is committed, and the most that a replica has applied. Null unless its leader has reported. */
   readonly target: LogPosition | null;
   /**
-   * For merging replicas: whether those that answered have the same Merkle root. They are not asked at the
-   * same moment, so concurrent writes make roots differ. Null if there is nothing to compare.
+   * For merging replicas: whether they have the same Merkle root. They are not asked at the same moment, so
+   * concurrent writes make roots differ. Null if there is nothing to compare, or only those that answered agree.
    */
   readonly equal: boolean | null;
   readonly replicas: readonly ReplicaView[];
@@ -235,6 +235,8 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
     const learners: readonly number[] = (leading?.replica ?? newest)?.learners ?? [];
     // A voter that becomes a reader counts until it has lost its vote.
     const onlyReaders = readers.filter((node) => !everyone.includes(node)).sort((a, b) => a - b);
+    const replicas = everyone.map((node) => replicaView(node, !learners.includes(node)));
+    const isWhole = replicas.every(({ role, failed }) => role !== "unreachable" && failed === null);
     return {
       group,
       keyspace,
@@ -246,7 +248,12 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       merging,
       perKey,
       leader: nameOf(leader),
-      equal: merging ? sameRoots(known.map(({ replica }) => replica)) : null,
+      equal: merging
+        ? sameRoots(
+            known.map(({ replica }) => replica),
+            isWhole,
+          )
+        : null,
       term: ordered ? (newest?.term ?? null) : null,
       commitIndex:
         !ordered || known.length === 0 ? null : Math.max(...known.map(({ replica }) => replica.commitIndex)),
@@ -267,7 +274,7 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
         },
       }),
       ...(standby.length > 0 && { standby }),
-      replicas: everyone.map((node) => replicaView(node, !learners.includes(node))),
+      replicas,
       ...(onlyReaders.length > 0 && { readers: onlyReaders.map((node) => replicaView(node, false)) }),
     };
   };
@@ -299,10 +306,12 @@ function newestOf(replicas: readonly ReplicaStatus[], replication: Replication):
   return replicas.find(isFollowed) ?? newest;
 }
 
-function sameRoots(replicas: readonly ReplicaStatus[]): boolean | null {
+/** `isWhole`: every replica has answered. */
+function sameRoots(replicas: readonly ReplicaStatus[], isWhole: boolean): boolean | null {
   const holders = replicas.filter(({ merging, role }) => merging !== undefined && role !== "stand-in");
   if (holders.length < 2) return null;
-  return new Set(holders.map(({ merging }) => merging!.root)).size === 1;
+  if (new Set(holders.map(({ merging }) => merging!.root)).size > 1) return false;
+  return isWhole ? true : null;
 }
 
 /** An exchange carries data both ways, so it counts whichever of the two has begun it. */

@@ -245,7 +245,8 @@ export class Report {
       ...whole,
       // Computed when it is read: it costs a plan, and probes, `INFO` and the journal ask for a status often.
       get placement() {
-        return progress.of(table.catalog, running.slow.standby);
+        const down = whole.nodes.flatMap(({ id, up }) => (up ? [] : id));
+        return progress.of(table.catalog, running.slow.standby, down);
       },
     };
   }

@@ -104,14 +104,12 @@ export function keyspaceTable(
 function copiesText({ keyspaces }: PlacementStatus, shards: readonly RatedShard[]): string {
   const found = keyspaces.find(({ keyspace }) => keyspace === shards[0]!.keyspace);
   if (found === undefined) return "-";
-  const behind = shards.map(
-    ({ replicas, standby }) =>
-      replicas.filter(({ node, role }) => standby?.includes(node) && role === "catching up").length,
+  const sound = shards.flatMap(({ replicas }) =>
+    replicas.some(isImpaired)
+      ? replicas.filter((replica) => !isImpaired(replica) && replica.role !== "stand-in").length
+      : [],
   );
-  const copies = Math.min(
-    found.copies,
-    ...behind.flatMap((count) => (count > 0 ? found.wanted - count : [])),
-  );
+  const copies = Math.min(found.copies, ...sound);
   return copies < found.wanted ? `${copies} of ${found.wanted}` : String(copies);
 }
 

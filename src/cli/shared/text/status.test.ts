@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import type { NodeStatus } from "../../../api/status.ts";
 import { groupId, nodeId } from "../../../core/ids.ts";
 import { assembleView, type ClusterView } from "../../../node/report/cluster-view.ts";
-import { fakeStatus } from "../../../server/http/fake-node.testkit.ts";
+import { fakePlacement, fakeStatus } from "../../../server/http/fake-node.testkit.ts";
 import { type Screen, statusText } from "./status.ts";
 import { createStyle } from "./style.ts";
 
@@ -70,6 +70,11 @@ it.each([
   const lines = text.trimEnd().split("\n");
   expect(lines.length).toBeLessThanOrEqual(23);
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
+});
+
+it("counts no copy that it has not seen", () => {
+  const placement = fakePlacement({ keyspace: "k0" });
+  expect(page({ ...clusterOf(200, 2), placement })).toMatch(/^k0 +raft +5 +2 of 3 +degraded/m);
 });
 
 it("lists troubled shards where they fit, and healthy ones on request", () => {

@@ -46,15 +46,19 @@ export function describePlan(before: Catalog, after: Catalog): Plan {
 export class PlacementReport {
   #last: { readonly catalog: Catalog; readonly targets: Targets; readonly status: PlacementStatus } | null =
     null;
-  #standby = "";
+  #nodes = "";
 
-  /** `standby`: the nodes that views leave out only for being slow. Their replicas count as copies. */
-  of(catalog: Catalog, standby: readonly number[] = []): PlacementStatus {
+  /**
+   * `standby`: the nodes that views leave out only for being slow. Their replicas count as copies, and those of the
+   * nodes that are `down` do not.
+   */
+  of(catalog: Catalog, standby: readonly number[] = [], down: readonly number[] = []): PlacementStatus {
     const last = this.#last;
-    if (last?.catalog === catalog && this.#standby === standby.join()) return last.status;
-    this.#standby = standby.join();
+    const nodes = `${standby.join()} ${down.join()}`;
+    if (last?.catalog === catalog && this.#nodes === nodes) return last.status;
+    this.#nodes = nodes;
     const targets = last !== null && isPlacedAlike(last.catalog, catalog) ? last.targets : plan(catalog);
-    this.#last = { catalog, targets, status: describeProgress(catalog, targets, standby) };
+    this.#last = { catalog, targets, status: describeProgress(catalog, targets, standby, down) };
     return this.#last.status;
   }
 }
@@ -67,7 +71,12 @@ const isPlacedAlike = (a: Catalog, b: Catalog): boolean =>
     (group, at) => group.replicas === b.groups[at]!.replicas && group.readers === b.groups[at]!.readers,
   );
 
-function describeProgress(catalog: Catalog, targets: Targets, standby: readonly number[]): PlacementStatus {
+function describeProgress(
+  catalog: Catalog,
+  targets: Targets,
+  standby: readonly number[],
+  down: readonly number[],
+): PlacementStatus {
   const hosts = hostsOf(catalog);
   const stuck = stuckGroups(catalog, hosts);
   const groups = new Map(catalog.groups.map((group) => [group.id, group]));
@@ -82,7 +91,8 @@ function describeProgress(catalog: Catalog, targets: Targets, standby: readonly 
     const copies = ids.map((id) => {
       const { settled = [], view } = groups.get(id) ?? {};
       const slow = view?.barred?.filter((node) => standby.includes(node) && !settled.includes(node)) ?? [];
-      return hostsAmong(hosts, [...settled, ...slow]).filter(({ lost }) => !lost).length;
+      return hostsAmong(hosts, [...settled, ...slow]).filter((host) => !host.lost && !down.includes(host.id))
+        .length;
     });
     return {
       keyspace: name,

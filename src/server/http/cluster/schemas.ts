@@ -76,10 +76,10 @@ const shard = z.object({
   missing: z.int().meta({
     description: "Copies that it lacks of those that its keyspace wants, or of two. 0 on a single node.",
   }),
-  equal: z
-    .boolean()
-    .nullable()
-    .meta({ description: "Where replicas merge: those that answered hold the same." }),
+  equal: z.boolean().nullable().meta({
+    description:
+      "Where replicas merge: whether they hold the same. Null if one that has not answered may differ.",
+  }),
   replicas: z.array(
     z.object({
       node: z.string(),

@@ -4,13 +4,15 @@
  */
 import { Counter, Gauge, type Registry } from "prom-client";
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
-import { type PlacementStatus, SHORTFALL_PROBLEMS } from "../../../api/plan.ts";
+import { SHORTFALL_PROBLEMS } from "../../../api/plan.ts";
+import type { NodeStatus } from "../../../api/status.ts";
 import type { LedgerHead } from "../../../api/types/ledger/verify.ts";
 import { UPGRADE_STATES, type UpgradeStatus } from "../../../api/upgrade.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import type { TlsIdentity } from "../../../io/transport/tls-sockets.ts";
 import type { LoopDelays } from "../../../io/world/loop-lag.ts";
 import type { KvorumNode, NodeMetrics } from "../../../node/api.ts";
+import { LAGGING_ENTRIES } from "../../../node/report/diagnosis.ts";
 import { isRenewalDue } from "../../../node/report/running-out.ts";
 import type { Access } from "../../security/access.ts";
 import { endsOf, fingerprintsIn, issuerOf } from "../../security/authorities.ts";
@@ -178,7 +180,7 @@ export function metricsPage(
     const visible = visibleStatus(status, access);
     updateUpgrade(status.upgrade);
     updateBackups(visible);
-    updatePlacement(visible.placement);
+    updatePlacement(visible);
     for (const replica of visible.replicas) {
       const where = { keyspace: replica.keyspace, shard: String(replica.shard) };
       last.set(where, replica.lastIndex);
@@ -313,14 +315,18 @@ function certificateMetrics(registry: Registry, tls: TlsIdentity): void {
 }
 
 /**
- * The part of `/metrics` that is about copies and moves. It comes from the catalog, so all nodes report the same.
+ * The part of `/metrics` that is about copies and moves. Only a leader knows which replicas are behind, so the
+ * lowest count of all nodes is the right one.
  *
  * Registers them, and returns the function that sets them.
  */
-function placementMetrics(registry: Registry): (placement: PlacementStatus | undefined) => void {
+function placementMetrics(registry: Registry): (status: NodeStatus) => void {
   const { gauge, reset } = metricFamily(registry, "kvorum_", ["keyspace"]);
   const wanted = gauge("keyspace_replicas_wanted", "The copies that each shard of the keyspace should have.");
-  const copies = gauge("keyspace_copies", "The complete copies of the keyspace's shard that has the fewest.");
+  const copies = gauge(
+    "keyspace_copies",
+    "The copies of the keyspace's shard that has the fewest, without those that are down or far behind.",
+  );
   const underReplicated = gauge(
     "shards_under_replicated",
     "Shards with fewer copies than their keyspace wants. Alert if that lasts in a cluster of several nodes.",
@@ -331,12 +337,18 @@ function placementMetrics(registry: Registry): (placement: PlacementStatus | und
     "Shards that lack something which no move can give them. Above 0: see `kvorum explain KEYSPACE`.",
     "problem",
   );
-  return (placement) => {
+  return ({ placement, replicas }) => {
     reset();
     for (const progress of placement?.keyspaces ?? []) {
       const { keyspace } = progress;
       wanted.set({ keyspace }, progress.wanted);
-      copies.set({ keyspace }, progress.copies);
+      const keepingUp = replicas
+        .filter((replica) => replica.keyspace === keyspace && replica.role === "leader")
+        .flatMap(({ voters, lag }) => {
+          const behind = voters.filter((node) => (lag[String(node)] ?? 0) >= LAGGING_ENTRIES).length;
+          return behind > 0 ? voters.length - behind : [];
+        });
+      copies.set({ keyspace }, Math.min(progress.copies, ...keepingUp));
       underReplicated.set({ keyspace }, progress.underReplicated);
       moving.set({ keyspace }, progress.unsettled);
       for (const problem of SHORTFALL_PROBLEMS) short.set({ keyspace, problem }, 0);
