@@ -7,7 +7,7 @@ import { Story } from "../../sim/stories.testkit.ts";
 import { outagesOf } from "./availability.ts";
 import { changesOf } from "./changes.ts";
 import { assembleView, type ClusterView } from "./cluster-view.ts";
-import { diagnose, warning } from "./diagnosis.ts";
+import { diagnose } from "./diagnosis.ts";
 import { whyBehind, whyNeeded } from "./maintenance.ts";
 
 /** From n1, whose own status is changed as given. */
@@ -309,14 +309,4 @@ test("a CPU limit and repeated restarts are notes, which leave the cluster healt
     "The CPU limit of n1 stops it in 90% of the kernel's periods.",
     "n1 has restarted 4 times within an hour, under a memory limit of 128 MiB.",
   ]);
-});
-
-test("a warning that the caller has found can be listed as a note", () => {
-  const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
-  story.pass(5000);
-  const further = [warning("group-held", "A group is held", "Retry its job.")];
-  expect(diagnose(viewOf(story), { ignored: ["no-backup"], noted: ["group-held"], further })).toMatchObject({
-    problems: [],
-    notes: [{ code: "group-held" }],
-  });
 });

@@ -64,15 +64,13 @@ export const warning = (...words: Parameters<typeof critical>): Problem => ({
 interface DiagnosisOptions {
   /** The codes of findings to omit. */
   readonly ignored?: readonly string[];
-  /** The codes of warnings to list as notes. */
-  readonly noted?: readonly string[];
   /** Problems that the caller found by other means. */
   readonly further?: readonly Problem[];
 }
 
 export function diagnose(
   view: ClusterView,
-  { ignored = [], noted = [], further = [] }: DiagnosisOptions = {},
+  { ignored = [], further = [] }: DiagnosisOptions = {},
 ): Diagnosis {
   const statuses = view.nodes.flatMap(({ status }) => status ?? []);
   // A removed node's catalog is out of date, so all else that follows from it would mislead.
@@ -121,11 +119,8 @@ export function diagnose(
   );
   found.push(...statuses.flatMap(({ waitingWork = [] }) => waitingWork.map(waitingProblem)));
   const isShown = ({ code }: Note): boolean => !ignored.includes(code);
-  const problems = [...found, ...further].filter((each) => isShown(each) && !noted.includes(each.code));
+  const problems = [...found, ...further].filter(isShown);
   const notes = [
-    ...[...found, ...further].flatMap(({ code, text, advice }) =>
-      noted.includes(code) ? { code, text, advice } : [],
-    ),
     ...statuses.flatMap(givingWay),
     ...statuses.flatMap(processNotes),
     ...stoppedCopies(statuses, false),

@@ -565,17 +565,10 @@ test("waiting work is shown with and without a server, and ends by a retry or a 
   await db.mail.get("well").call.plan(Date.now() + 3_600_000);
   await expect.poll(waiting).toHaveLength(3);
   await expect.poll(() => cli("status --all")).toMatch(/Work waits in 3 objects of mail, in "a" for/);
-  for (const [flags, list, other] of [
-    [[], "notes", "problems"],
-    [["--strict"], "problems", "notes"],
-  ] as const) {
-    const { out } = await attempt("root", "doctor", "--json", ...flags);
-    const found = JSON.parse(out) as Record<typeof list, { code: string }[]>;
-    expect([list, other].map((name) => found[name].some(({ code }) => code === "work-waits"))).toEqual([
-      true,
-      false,
-    ]);
-  }
+  const examined = await attempt("root", "doctor", "--json");
+  expect(JSON.parse(examined.out)).toMatchObject({
+    problems: expect.arrayContaining([expect.objectContaining({ code: "work-waits" })]),
+  });
   for (const line of ["status --all", "object waiting", "object show mail:a"]) {
     expect(await cli(line)).toContain("No mail for");
     expect(await cli(line)).not.toContain("\u001b");

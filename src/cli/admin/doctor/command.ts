@@ -1,6 +1,6 @@
 /** `kvorum doctor`: what is wrong with a cluster or a data directory, and what to do. */
 import { tmpdir } from "node:os";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { plural } from "../../../core/text/plural.ts";
 import { diagnose, type Problem } from "../../../node/report/diagnosis.ts";
 import { listOf } from "../../../node/report/phrases.ts";
@@ -26,18 +26,17 @@ interface DoctorFlags extends ReportFlags {
   readonly strict?: true;
 }
 
-/** A script cannot `--ignore` a code that is newer than itself, so those added since 0.6.0 fail it only on request. */
-const STRICT_CODES: readonly string[] = ["work-waits", "group-held", "job-hangs", "numbers-running-out"];
-
 export function defineDoctor(doctor: Command, context: CliContext): void {
   doctor
     .option(...URL_OPTION)
     .option("--json", "print JSON")
     .option("--ignore <codes>", "leave out the findings with these codes, separated by commas", wordList)
-    .option("--strict", `count ${STRICT_CODES.join(", ")} as warnings instead of notes`)
+    .addOption(new Option("--strict").hideHelp())
     .option("--report <file>", "write a file for a bug report, without keys, values, names or secrets")
     .option(...SCRATCH_OPTION)
     .action(async (paths: string[], flags: DoctorFlags) => {
+      if (flags.strict === true)
+        throw usage("--strict is gone: every warning counts for the exit code", "Leave it out.");
       if (flags.report !== undefined) {
         if (flags.json === true || flags.ignore !== undefined)
           throw usage(
@@ -96,7 +95,6 @@ async function ofCluster(
   });
   const diagnosis = diagnose(view, {
     ignored: flags.ignore ?? [],
-    noted: flags.strict ? [] : STRICT_CODES,
     further: await checkCluster(view),
   });
   const { summary, problems, notes } = diagnosis;
