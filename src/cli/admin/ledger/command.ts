@@ -1,9 +1,7 @@
 /** `kvorum ledger`: ls, append, head, prove, export, verify, drop. */
 import { statSync } from "node:fs";
-import { open, rm } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { finished, pipeline } from "node:stream/promises";
-import { createGzip } from "node:zlib";
+import { finished } from "node:stream/promises";
 import type { Command } from "commander";
 import { MAX_ENTRIES, MAX_ENTRY_BYTES } from "../../../api/types/ledger/limits.ts";
 import type { Appended } from "../../../api/types/ledger/replies.ts";
@@ -11,10 +9,11 @@ import { headText, type LedgerHead, parseHead } from "../../../api/types/ledger/
 import { verifyReceipt } from "../../../client/ledger/receipts.ts";
 import { ambiguity, parseNumber } from "../../../core/text/quantities.ts";
 import type { CliContext } from "../../shared/context.ts";
-import { CliError, codeOf, messageOf, usage } from "../../shared/failure.ts";
+import { CliError, usage } from "../../shared/failure.ts";
 import { type ReportFlags, selector, subcommands } from "../../shared/help.ts";
 import { typedPath } from "../../shared/input/text-file.ts";
 import { textPieces } from "../../shared/input/text-stream.ts";
+import { writeNewFile } from "../../shared/new-file.ts";
 import { Progress } from "../../shared/progress/progress.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import { orderedKeyspaces } from "../../shared/remote/data.ts";
@@ -211,25 +210,8 @@ async function exportTo(name: string, file: string, flags: Flags, context: CliCo
     }
     return;
   }
-  await writeNew(typedPath(file), text());
+  await writeNewFile(typedPath(file), text());
   report(name, head, `exported ${entriesText(head.size)}, head ${headText(head)}`, flags, context);
-}
-
-/** Never overwrites an earlier export, which may be the only evidence of a rewrite. */
-async function writeNew(path: string, text: AsyncIterable<string>): Promise<void> {
-  const cannotWrite = (error: unknown): CliError =>
-    new CliError(
-      `cannot write ${path}: ${codeOf(error) === "EEXIST" ? "it exists" : messageOf(error)}`,
-      "Name another file.",
-    );
-  const handle = await open(path, "wx").catch((error: unknown) => Promise.reject(cannotWrite(error)));
-  try {
-    const output = handle.createWriteStream({ flush: true });
-    await (/\.gz$/i.test(path) ? pipeline(text, createGzip(), output) : pipeline(text, output));
-  } catch (error) {
-    await rm(path);
-    throw error instanceof CliError ? error : cannotWrite(error);
-  }
 }
 
 // `kvorum ledger append`: any number of lines, in as few steps as their size allows.

@@ -1,10 +1,10 @@
 /** `kvorum doctor --report`: gathers what it can, and notes what it could not. */
-import { writeFileSync } from "node:fs";
 import { diagnose } from "../../../../node/report/diagnosis.ts";
 import { usableCores } from "../../../../io/world/platform/control-groups.ts";
 import { systemMemory } from "../../../../io/world/process-memory.ts";
 import type { CliContext } from "../../../shared/context.ts";
-import { CliError, codeOf, EXIT, messageOf } from "../../../shared/failure.ts";
+import { messageOf } from "../../../shared/failure.ts";
+import { writeNewFile } from "../../../shared/new-file.ts";
 import { clusterView } from "../../../shared/remote/cluster-status.ts";
 import { fetchMetrics, lookUp } from "../../../shared/remote/http-client.ts";
 import { jsonText, okLine, warningLine } from "../../../shared/text/output.ts";
@@ -52,12 +52,7 @@ export async function writeReport(
     cluster: urls && (await ofCluster(urls, context).catch(missing("the cluster", context))),
     directories: directories.map(allowedDirectory),
   };
-  try {
-    writeFileSync(file, jsonText(report), { flag: "wx" });
-  } catch (error) {
-    const why = codeOf(error) === "EEXIST" ? "it exists already" : messageOf(error);
-    throw new CliError(`cannot write ${file}: ${why}`, "Name another file.", EXIT.failed, error);
-  }
+  await writeNewFile(file, [jsonText(report)]);
   context.stdout.write(
     okLine(context.style, `wrote ${file}, without keys, values, names, addresses or secrets`),
   );
