@@ -72,7 +72,7 @@ matters only in names and paths. An ambiguous value is refused, with a message t
 
 ## Repeated flags
 
-If you repeat a setting, such as \`--url\`, the bound of a range or the workload of a test, the last value counts. A flag
+If you repeat a setting, such as \`--timeout\`, the bound of a range or the workload of a test, the last value counts. A flag
 that selects data, nodes or roles never loses a value. Either the command uses all of them, as with
 \`kvorum backup --keyspace\`, or it does nothing and exits with 2, as with \`kvorum export --match\`.
 
@@ -90,9 +90,18 @@ valid:
 \`kvorums://\`, \`rediss://\` and \`https://\` mean TLS. An address without a scheme uses TLS if \`--ca\` or
 \`KVORUM_CA\` is given.
 
-To override \`KVORUM_URL\` for one command, pass \`--url\` or its synonym \`--address\` (\`-a\`). With \`kvorum exec\`, put the
-flag before the Redis command that you send. For commands that use the Redis protocol, the variable \`KVORUM_ADDRESS\`
-also overrides \`KVORUM_URL\`.
+To override \`KVORUM_URL\` for one command, pass \`--url\` or its synonym \`--address\` (\`-a\`) after the command's name.
+With \`kvorum exec\`, put the flag before the Redis command that you send. \`KVORUM_ADDRESS\` may name the Redis port of
+the same cluster, for the commands that use it.
+
+Where it is unclear which cluster is meant, a command does nothing and exits with 2:
+
+- \`--url\` is empty, or given twice with different values.
+- A key or a value looks like a flag that names a cluster, as in \`kvorum exec del a --url ADDRESS\`. To send such a
+  word as data, name the cluster and end the flags: \`kvorum exec --url ADDRESS -- rpush options --url\`.
+- \`KVORUM_URL\` and \`KVORUM_ADDRESS\` lead to different clusters, or only one of them answers.
+- Only a misspelt variable is set, such as \`KVORUM_URI\`.
+- The address names a database other than 0, as in \`redis://127.0.0.1:7410/3\`.
 
 If you name no cluster, commands use the local cluster of \`kvorum dev\`. If you name a cluster and it does not answer,
 they fail instead of falling back to the local one.

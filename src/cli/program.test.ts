@@ -42,9 +42,9 @@ describe("a repeated flag", () => {
   );
 
   it("overrides a setting, and may select the same again", async () => {
-    const [{ url }, unused] = [await cluster(), await resp()];
-    const line = `status --url ${unused.address} --url ${url} --shards default --shards default`;
-    expect([await fakeProcess().run(...line.split(" ")), unused.sockets.size]).toEqual([0, 0]);
+    const { url } = await cluster();
+    const line = `status --url ${url} --wait never --wait 0 --shards default --shards default`;
+    expect(await fakeProcess().run(...line.split(" "))).toBe(0);
   });
 });
 

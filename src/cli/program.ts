@@ -6,15 +6,27 @@ import { CliError, EXIT, messageOf } from "./shared/failure.ts";
 import { addHelp, command } from "./shared/help.ts";
 import { variable } from "./shared/input/environment.ts";
 import { typedPath } from "./shared/input/text-file.ts";
+import { refuseTwoClusters } from "./shared/remote/both-variables.ts";
+import { adviceOnPlace, checkFlags } from "./shared/remote/command-line.ts";
 import { addRemoteOptions, forgetRemote, resolveRemote } from "./shared/remote/login.ts";
 import { printable } from "./shared/text/printable.ts";
 import { createStyle, wantsColour } from "./shared/text/style.ts";
+
+/** A reader that leaves early, as `head` does, ends a command. These would then seem to have done all their work. */
+const WORK_BETWEEN_LINES = ["keyspace", "lost", "node", "range", "shell", "user", "verify"];
 
 /** Runs one command line (without the program name) and returns the exit code. Never throws. */
 export async function runCli(args: readonly string[], context: CliContext): Promise<number> {
   try {
     const wanted = wantedCommand(args);
     const program = await createProgram((name) => name === wanted, context);
+    program.hook("preAction", async (_program, action) => {
+      checkFlags(args, action);
+      readPaths(action);
+      if (WORK_BETWEEN_LINES.includes(wanted!)) context.stdout.mustBeRead?.();
+      await resolveRemote(action, context);
+      await refuseTwoClusters(action, context.env);
+    });
     await program.parseAsync([...args], { from: "user" });
     return EXIT.ok;
   } catch (error) {
@@ -311,10 +323,6 @@ export async function createProgram(
     .commandsGroup("Other commands:")
     .helpCommand("help [command]", "Show the options and examples of a command.");
   addRemoteOptions(program);
-  program.hook("preAction", (_program, action) => {
-    readPaths(action);
-    return resolveRemote(action, context);
-  });
   return program;
 }
 
@@ -382,7 +390,7 @@ function fromCommander(error: CommanderError, args: readonly string[]): CliError
     return new CliError(`${called} needs a subcommand`, `See \`${called} --help\`.`, EXIT.usage);
   }
   const [first, ...rest] = error.message.replace(/^error: /, "").split("\n");
-  const meant = rest.join(" ").trim();
+  const meant = adviceOnPlace(/^unknown option '([^'=]+)/.exec(first!)?.[1] ?? "") ?? rest.join(" ").trim();
   const advice = `${meant === "" ? "" : `${meant.replace(/^\(|\)$/g, "")} `}See \`${called} --help\`.`;
   return new CliError(first!, advice, EXIT.usage);
 }

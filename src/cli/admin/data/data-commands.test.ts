@@ -4,6 +4,7 @@ import { parseAddress } from "../../../server/options/notation.ts";
 import { cleanUp, resp } from "../../program.testkit.ts";
 import { fakeProcess } from "../../shared/context.testkit.ts";
 import { connectFirst } from "../../shared/remote/resp-client.ts";
+import { ShellSession } from "./shell-session.ts";
 
 afterEach(cleanUp);
 
@@ -45,6 +46,12 @@ describe("commands over RESP", () => {
     const { run, err } = fakeProcess();
     expect(await run("get", "k", "--address", node.address)).toBe(1);
     expect(err()).toMatch(/error: WRONGTYPE not that\n +See the key's type/);
+  });
+
+  it("end with 1 when a condition keeps set from writing", async () => {
+    const node = await resp("$-1\r\n", "$-1\r\n");
+    expect(await fakeProcess().run("set", "-a", node.address, "k", "v", "NX")).toBe(1);
+    expect(await fakeProcess().run("set", "-a", node.address, "k", "v", "NX", "GET")).toBe(0);
   });
 
   it("say that the outcome is unknown when the connection is lost before the answer", async () => {
@@ -105,27 +112,42 @@ describe("kvorum shell", () => {
     expect(node.received()).toBe(sent);
   });
 
-  it("runs a file of commands, and says at the end that some failed", async () => {
-    const node = await resp("+OK\r\n", "-ERR no\r\n", "$1\r\n1\r\n");
-    const input = 'set a "1 2"\n\n# a remark\nnonsense\nset "open\nget a\nexit\nget b\n';
-    const { run, out, err } = fakeProcess({ input });
+  it.each<[string, string, (string | null)[], string]>([
+    ["an error", 'set a "1 2"\n\n# a remark\nselect 16', ["+OK\r\n", "-ERR no\r\n"], "line 4 failed"],
+    ["open quotes", 'set "open', [], "line 1 failed"],
+    ["a lost connection", "multi\nincr a", ["+OK\r\n", null], "Nothing since MULTI has run"],
+    ["an error within EXEC", "multi\nexec", ["+OK\r\n", "*1\r\n-ERR no\r\n"], "line 2 failed"],
+    ["an EXEC that WATCH has stopped", "multi\nexec", ["+OK\r\n", "*-1\r\n"], "line 2 failed"],
+    ["an exit within MULTI", "multi\nexit", ["+OK\r\n"], "ends inside a transaction"],
+  ])("stops a file at %s", async (_, input, replies, message) => {
+    const node = await resp(...replies, "+OK\r\n");
+    const { run, err } = fakeProcess({ input: `${input}\nflushdb\n` });
     expect(await run("shell", "--address", node.address)).toBe(1);
-    expect(out()).toBe('OK\n(error) ERR no\nQuotes do not match.\n"1"\n');
-    expect(err()).toContain("2 commands failed");
+    expect(err()).toContain(message);
+    expect(node.received()).not.toContain("flushdb");
   });
 
-  it("connects again after the connection was lost", async () => {
-    const node = await resp("+OK\r\n", null, "+PONG\r\n");
-    const { run, out } = fakeProcess({ input: "set a 1\nget a\nping\n" });
-    await run("shell", "--address", node.address);
-    expect(out()).toMatch(/^OK\n\(error\) .*may or may not have been carried out\nPONG\n$/);
-  });
-
-  it("does not send commands to database 0 after losing a connection that selected another", async () => {
-    const node = await resp("+OK\r\n", null, "+OK\r\n", ":1\r\n");
-    const { run, out } = fakeProcess({ input: "select 1\nget a\nflushdb\nselect 1\ndel a\n" });
-    await run("shell", "--address", node.address);
-    expect(out()).toMatch(/Send SELECT again.\nOK\n\(integer\) 1\n$/);
+  it.each([
+    ["select 1", "select 1", "Send SELECT again"],
+    ["multi", "discard", "End it with DISCARD"],
+    ["watch a", "discard", "End it with DISCARD"],
+  ])("refuses commands after losing a connection that had %s, until %s", async (first, last, message) => {
+    const node = await resp("+OK\r\n", null, "+OK\r\n", "+OK\r\n");
+    const addresses = [parseAddress(node.address)!];
+    const session = new ShellSession(await connectFirst(addresses), addresses);
+    const send = (line: string) => {
+      const words = line.split(" ");
+      return session.send(
+        words[0]!,
+        words.map((word) => Buffer.from(word)),
+      );
+    };
+    await send(first);
+    await expect(send("get a")).rejects.toThrow("may or may not");
+    expect(await send("flushdb")).toMatchObject({ message: expect.stringContaining(message) });
+    await send(last);
+    await send("del a");
+    expect(node.received()).toMatch(/del\r\n\$1\r\na\r\n$/);
     expect(node.received()).not.toContain("flushdb");
   });
 });

@@ -1,9 +1,9 @@
 /** `kvorum exec`, `get`, `set`, `del`: one command over RESP. */
 import { buffer } from "node:stream/consumers";
 import type { Command } from "commander";
-import { Failure } from "../../../core/reply.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
 import type { CliContext } from "../../shared/context.ts";
-import { usage } from "../../shared/failure.ts";
+import { CliError, usage } from "../../shared/failure.ts";
 import { ADDRESS_OPTION, addHelp } from "../../shared/help.ts";
 import { connectFirst, respAddresses } from "../../shared/remote/resp-client.ts";
 import { formatReply, rawReply } from "../../shared/resp/format-reply.ts";
@@ -25,9 +25,8 @@ export function defineExec(exec: Command, context: CliContext): void {
     .option(...STDIN)
     // What follows the command belongs to it, also when it starts with a dash.
     .passThroughOptions()
-    .action((name: string, args: string[], flags: ExecFlags) => {
-      warnOfLateFlag(args, context);
-      return run([name, ...args], flags, context);
+    .action(async (name: string, args: string[], flags: ExecFlags) => {
+      await run([name, ...args], flags, context);
     });
   addHelp(
     exec,
@@ -44,7 +43,9 @@ export function defineGet(get: Command, context: CliContext): void {
   get
     .option(...ADDRESS_OPTION)
     .option(...RAW)
-    .action((key: string, flags: ExecFlags) => run(["get", key], flags, context));
+    .action(async (key: string, flags: ExecFlags) => {
+      await run(["get", key], flags, context);
+    });
   addHelp(get, [
     ["kvorum get greeting", ""],
     ["kvorum get picture > picture.png", "the bytes as they are, and a newline"],
@@ -57,9 +58,15 @@ export function defineSet(set: Command, context: CliContext): void {
     .option(...ADDRESS_OPTION)
     .option("--stdin", "the value is read from standard input")
     .passThroughOptions()
-    .action((key: string, value: string | undefined, rest: string[], flags: ExecFlags) =>
-      run(["set", key, ...(value === undefined ? [] : [value]), ...rest], flags, context),
-    );
+    .action(async (key: string, value: string | undefined, rest: string[], flags: ExecFlags) => {
+      const reply = await run(["set", key, ...(value === undefined ? [] : [value]), ...rest], flags, context);
+      // With GET, the reply is the former value.
+      if (reply === null && !rest.some((word) => word.toLowerCase() === "get"))
+        throw new CliError(
+          "the key was not set, as the condition does not hold",
+          "Where that is no failure, use `kvorum exec set`.",
+        );
+    });
   addHelp(
     set,
     [
@@ -67,18 +74,18 @@ export function defineSet(set: Command, context: CliContext): void {
       ["kvorum set lock me NX EX 10", ""],
       ["kvorum set --stdin picture < picture.png", ""],
     ],
-    "Options of SET, such as NX or EX 60, follow the value.",
+    "Options of SET, such as NX or EX 60, follow the value. The exit code is 1 if NX or XX prevents the write.",
   );
 }
 
 export function defineDel(del: Command, context: CliContext): void {
-  del
-    .option(...ADDRESS_OPTION)
-    .action((keys: string[], flags: ExecFlags) => run(["del", ...keys], flags, context));
+  del.option(...ADDRESS_OPTION).action(async (keys: string[], flags: ExecFlags) => {
+    await run(["del", ...keys], flags, context);
+  });
   addHelp(del, [["kvorum del greeting lock", "prints how many there were"]]);
 }
 
-async function run(words: readonly string[], flags: ExecFlags, context: CliContext): Promise<void> {
+async function run(words: readonly string[], flags: ExecFlags, context: CliContext): Promise<Reply> {
   const unreadable = words.find((word) => word.includes("\ufffd"));
   if (unreadable !== undefined)
     throw usage(
@@ -93,20 +100,10 @@ async function run(words: readonly string[], flags: ExecFlags, context: CliConte
     if (reply instanceof Failure) throw errorOfReply(reply.message);
     if (context.stdout.isTTY && flags.raw !== true) context.stdout.write(`${formatReply(reply)}\n`);
     else context.stdout.write(Buffer.concat([rawReply(reply), Buffer.from("\n")]));
+    return reply;
   } finally {
     connection.close();
   }
-}
-
-/** Warns of a flag after the command: it counts as an argument, and has not selected the cluster. */
-function warnOfLateFlag(args: readonly string[], { stderr }: CliContext): void {
-  const flag = args
-    .map((word) => word.split("=")[0])
-    .find((word) => word === "--url" || word === "--address");
-  if (flag !== undefined)
-    stderr.write(
-      `warning: ${flag} is sent as an argument. To name a cluster: kvorum exec ${flag} ADDRESS COMMAND\n`,
-    );
 }
 
 /** A key or a value may begin with a dash. No option of SET does, so behind the value flags count again. */

@@ -2,8 +2,7 @@
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
-import { Failure, type Reply } from "../../../core/reply.ts";
-import { plural } from "../../../core/text/plural.ts";
+import { Failure, NullArray, type Reply } from "../../../core/reply.ts";
 import { splitLine } from "../../../core/text/split-line.ts";
 import { TextError } from "../../../core/text/text.ts";
 import type { Address } from "../../../core/world.ts";
@@ -13,9 +12,9 @@ import { CliError, messageOf, usage } from "../../shared/failure.ts";
 import { ADDRESS_OPTION, addHelp } from "../../shared/help.ts";
 import { textPieces } from "../../shared/input/text-stream.ts";
 import { connectFirst, respAddresses } from "../../shared/remote/resp-client.ts";
-import type { RespConnection } from "../../shared/remote/resp-connection.ts";
 import { formatReply } from "../../shared/resp/format-reply.ts";
 import { printable } from "../../shared/text/printable.ts";
+import { ShellSession } from "./shell-session.ts";
 
 export function defineShell(shell: Command, context: CliContext): void {
   shell
@@ -26,27 +25,15 @@ export function defineShell(shell: Command, context: CliContext): void {
     [
       ["kvorum shell", ""],
       ["kvorum shell --address 10.0.0.5:7410", ""],
-      ["kvorum shell < commands.txt", "stops with exit code 1 if any of them failed"],
+      ["kvorum shell < commands.txt", "stops with exit code 1 at the first that fails"],
     ],
     'Arguments with spaces go in quotes: set greeting "hello world". Leave with exit or Ctrl-D.',
   );
 }
 
-interface Session {
-  connection: RespConnection;
-  /** Whether another database than 0 was ever asked for. */
-  hasSelected: boolean;
-  /** The connection was replaced since, and no SELECT has followed. */
-  mustSelect: boolean;
-}
-
 async function runShell(addresses: readonly Address[], context: CliContext): Promise<void> {
   const interactive = context.stdin.isTTY === true && context.stdout.isTTY;
-  const session: Session = {
-    connection: await connectFirst(addresses),
-    hasSelected: false,
-    mustSelect: false,
-  };
+  const session = new ShellSession(await connectFirst(addresses), addresses);
   const lines = createInterface({
     input: interactive ? context.stdin : Readable.from([]),
     ...(interactive ? { output: process.stdout } : {}),
@@ -61,22 +48,27 @@ async function runShell(addresses: readonly Address[], context: CliContext): Pro
   };
   if (interactive) context.stdout.write(context.style.dim("exit or Ctrl-D leaves, help tells more\n"));
 
-  let failures = 0;
+  let number = 0;
   prompt();
   try {
     for await (const line of interactive ? lines : pipedLines(context.stdin)) {
-      const verdict = await runLine(line, session, addresses, context);
+      const verdict = await runLine(line, session, context);
+      number++;
       if (verdict === "leave") break;
-      if (verdict === "failed") failures++;
+      // Later lines may rely on this one, as FLUSHDB does on SELECT.
+      if (verdict === "failed" && !interactive)
+        throw new CliError(
+          `line ${number} failed, and no later line has run`,
+          `Its reply above says why.${session.isInMulti ? " Nothing since MULTI has run." : ""}`,
+        );
       prompt();
     }
   } finally {
     lines.close();
     session.connection.close();
   }
-  if (!interactive && failures > 0) {
-    throw new CliError(`${plural(failures, "command")} failed`, "Their replies above say why.");
-  }
+  if (!interactive && session.isInMulti)
+    throw new CliError("the input ends inside a transaction", "Nothing since MULTI has run. Add EXEC.");
 }
 
 async function* pipedLines(stdin: Readable): AsyncGenerator<string> {
@@ -98,8 +90,7 @@ async function* pipedLines(stdin: Readable): AsyncGenerator<string> {
 
 async function runLine(
   line: string,
-  session: Session,
-  addresses: readonly Address[],
+  session: ShellSession,
   context: CliContext,
 ): Promise<"done" | "failed" | "leave"> {
   const args = splitLine(line);
@@ -115,31 +106,16 @@ async function runLine(
     return "done";
   }
   try {
-    const reply = await send(first, args, session, addresses);
+    const reply = await session.send(first, args);
     const text = formatReply(reply);
     context.stdout.write(`${reply instanceof Failure ? context.style.red(text) : text}\n`);
-    return reply instanceof Failure ? "failed" : "done";
+    return hasFailed(reply) || (first === "exec" && reply instanceof NullArray) ? "failed" : "done";
   } catch (error) {
     context.stdout.write(`${context.style.red(`(error) ${printable(messageOf(error))}`)}\n`);
     return "failed";
   }
 }
 
-/** A new connection is in database 0, where commands that were meant for another one must not run. */
-async function send(
-  name: string,
-  args: readonly Uint8Array[],
-  session: Session,
-  addresses: readonly Address[],
-): Promise<Reply> {
-  session.hasSelected ||= name === "select" && Buffer.from(args[1] ?? []).toString() !== "0";
-  if (!session.connection.open) {
-    session.connection = await connectFirst(addresses);
-    session.mustSelect = session.hasSelected;
-  }
-  if (session.mustSelect && name !== "select")
-    return new Failure("ERR The connection was lost, and with it the database. Send SELECT again.");
-  const reply = await session.connection.call(args);
-  if (!(reply instanceof Failure)) session.mustSelect = false;
-  return reply;
-}
+/** The reply to EXEC holds those of its commands. It is null if a watched key has changed. */
+const hasFailed = (reply: Reply): boolean =>
+  reply instanceof Failure || (Array.isArray(reply) && reply.some(hasFailed));

@@ -227,7 +227,7 @@ export async function administer(url: string, request: AdminInput): Promise<stri
 /** A status shows the change from `catalogVersion` on. */
 export async function requestChange(
   url: string,
-  request: AlterRequest,
+  request: AlterRequest | Extract<AdminInput, { readonly type: "keyspace-spread" }>,
 ): Promise<{ readonly detail: string; readonly catalogVersion: number }> {
   const { detail, catalogVersion = 0 } = await carryOut(url, request, ADMIN_TIMEOUT_MS);
   return { detail, catalogVersion };

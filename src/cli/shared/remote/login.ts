@@ -9,6 +9,7 @@ import type { Command } from "commander";
 import type { CliContext } from "../context.ts";
 import { variable } from "../input/environment.ts";
 import { CliError, usage } from "../failure.ts";
+import { refuseSecondTarget } from "./command-line.ts";
 import { helpsToUpgrade } from "./floor.ts";
 import { loginOf, namedCluster, type Target, targetsOf } from "./target.ts";
 import { decodeInput, followTextFile, readTextFile } from "../input/text-file.ts";
@@ -42,6 +43,7 @@ interface RemoteFlags {
   readonly address?: string;
   /** For `kvorum bench`: any servers that speak RESP. */
   readonly resp?: string;
+  readonly stdin?: true;
 }
 
 /** What commands that talk to a cluster read from the environment. */
@@ -79,12 +81,13 @@ export function addRemoteOptions(target: Command): void {
       "file with the password, - for standard input (KVORUM_PASSWORD_FILE or KVORUM_PASSWORD; asked for otherwise)",
     )
     .option("--ca <file>", "use TLS, and trust this certificate authority (KVORUM_CA)");
+  refuseSecondTarget(target);
 }
 
 const needsLogin = (target: Command): boolean => target.name() === "dev" || kindOf(target) !== undefined;
 
 /** Which of the two flags a command has declared, and reads. The other one is added after it. */
-function kindOf({ options }: Command): "url" | "address" | undefined {
+export function kindOf({ options }: Command): "url" | "address" | undefined {
   const own = options.find(({ long }) => long === "--url" || long === "--address");
   return own?.name() as "url" | "address" | undefined;
 }
@@ -98,6 +101,8 @@ export async function resolveRemote(command: Command, context: CliContext): Prom
   const flags: RemoteFlags = command.opts();
   const { env } = context;
   const kind = kindOf(command);
+  if (flags.resp !== undefined && (flags.url ?? flags.address) !== undefined)
+    throw usage("--resp and --url both name the servers", "Give one of them.");
   const named =
     flags.resp !== undefined
       ? { text: flags.resp, source: "--resp" }
@@ -122,7 +127,7 @@ export async function resolveRemote(command: Command, context: CliContext): Prom
     user === ""
       ? null
       : known === undefined
-        ? await loginFor(user, flags, context)
+        ? await loginFor(user, command, context)
         : { user, password: known };
   current = {
     get ca() {
@@ -146,11 +151,21 @@ export function loginFromFile(user: string, file: string): Login {
   };
 }
 
-async function loginFor(user: string, flags: RemoteFlags, context: CliContext): Promise<Login> {
+async function loginFor(user: string, command: Command, context: CliContext): Promise<Login> {
+  const flags: RemoteFlags = command.opts();
   const { env } = context;
   // Not trimmed: quotes and spaces may be part of the password.
   const fromEnv = env["KVORUM_PASSWORD"] ?? "";
   const file = flags.passwordFile ?? variable(env, "KVORUM_PASSWORD_FILE") ?? "";
+  const readsInput =
+    flags.stdin === true ||
+    command.name() === "shell" ||
+    (command.name() === "import" && command.args[0] === "-");
+  if (file === "-" && readsInput)
+    throw usage(
+      "standard input cannot hold both the password and the data",
+      "Name a file with --password-file, or set KVORUM_PASSWORD.",
+    );
   if (file === "-") return { user, password: await readLine(context) };
   if (file !== "") return loginFromFile(user, file);
   if (fromEnv !== "") return { user, password: fromEnv };

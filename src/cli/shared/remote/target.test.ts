@@ -54,5 +54,6 @@ describe("a cluster URL", () => {
     expect(namedCluster({}, { ...both, KVORUM_ADDRESS: "" }, "address")?.source).toBe("KVORUM_URL");
     expect(namedCluster({}, { KVORUM_ADDRESS: "a:1" }, "url")?.source).toBe("KVORUM_ADDRESS");
     expect(namedCluster({}, { KVORUM_URL: " " }, "url")).toBe(null);
+    expect(() => namedCluster({}, { KVORUM_URI: "a:1" }, "url")).toThrow("KVORUM_URI is set");
   });
 });

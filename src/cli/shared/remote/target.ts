@@ -2,6 +2,7 @@
  * Determines which cluster a command targets. KVORUM_URL may name any client port of its nodes; the protocol
  * there is found by probing (`endpoint-probe.ts`).
  */
+import { editDistance } from "../../../core/text/edit-distance.ts";
 import { parseAddress } from "../../../server/options/notation.ts";
 import { usage } from "../failure.ts";
 import { type Environment, variable } from "../input/environment.ts";
@@ -51,8 +52,16 @@ export function namedCluster(flags: TargetFlags, env: Environment, kind: "url" |
     const text = variable(env, source);
     if (text !== undefined) return { text, source };
   }
+  const misspelt = Object.keys(env).find((name) => isMisspelt(name) && variable(env, name) !== undefined);
+  if (misspelt !== undefined)
+    throw usage(`${misspelt} is set, but names no cluster`, "Set KVORUM_URL, or pass --url.");
   return null;
 }
+
+const isMisspelt = (name: string): boolean =>
+  ["KVORUM_URL", "KVORUM_ADDRESS", "KVORUM_ADDR"].some(
+    (known) => editDistance(name.toUpperCase(), known) <= 1,
+  );
 
 /** Throws a `CliError` of usage, without the password. */
 export function targetsOf({ text, source }: Named): readonly Target[] {
@@ -62,6 +71,12 @@ export function targetsOf({ text, source }: Named): readonly Target[] {
     .filter((item) => item !== "")
     .map((item) => {
       const parts = FORM.exec(item)?.groups;
+      const database = /^\/0*([1-9]\d*)\/?(?:\?|$)|[?&]db=0*([1-9]\d*)/.exec(parts?.["path"] ?? "");
+      if (database !== null)
+        throw usage(
+          `${source}: an address cannot choose database ${database[1] ?? database[2]}`,
+          "Leave the number out. Send SELECT in `kvorum shell`, or give import and export --kvorum-db.",
+        );
       // In kvorum://a:1,b:2 the scheme is that of all.
       scheme = parts?.["scheme"]?.toLowerCase() ?? scheme;
       const { encrypted, port } = SCHEMES[scheme ?? "tcp"] ?? {};
