@@ -188,7 +188,7 @@ describe("kvorum keyspace", () => {
           name: "carts",
           replication: "raft",
           shards: 4,
-          limits: { maxKeyBytes: 65_536, maxValueBytes: 1_048_576 },
+          limits: { maxValueBytes: 1_048_576 },
         },
       },
     ]);
@@ -268,12 +268,12 @@ describe("kvorum keyspace", () => {
     for (const node of nodes) node.state = merging(node.state);
     const described = fakeProcess();
     await described.run("keyspace", "describe", "default", "--url", url);
-    expect(described.out()).toMatch(/^ +0 +1 +n1  n2 catching up  n3 unreachable +equal +- +7 s  -$/m);
+    expect(described.out()).toMatch(/^ +0 +1 +n1  n2 catching up  n3 unreachable +- +- +7 s  -$/m);
     expect(described.out()).toMatch(/^ +1 +2 +n1  n2 catching up  n3 unreachable +differ/m);
     const status = fakeProcess();
     await status.run("status", "--url", url);
     expect(status.out()).not.toContain("without a leader");
-    expect(status.out()).toMatch(/^default +0 +1 +- +- +- +n1  n2 catching up  n3 \?  equal$/m);
+    expect(status.out()).toMatch(/^default +0 +1 +- +- +- +n1  n2 catching up  n3 \?$/m);
   });
 
   it("lists and describes", async () => {
@@ -294,7 +294,7 @@ describe("kvorum keyspace", () => {
     const { url, nodes } = await cluster();
     const asked = fakeProcess();
     expect(await asked.run("keyspace", "drop", "default", "--url", url)).toBe(2);
-    expect(asked.err()).toMatch(/all data of keyspace default \(2 shards on 3 nodes\)[^]*drop default --yes/);
+    expect(asked.err()).toMatch(/all data of keyspace default \(2 shards on 3 nodes\)[^]*add --yes/);
     expect(nodes[0]!.adminRequests).toEqual([]);
     const sure = fakeProcess();
     expect(await sure.run("keyspace", "drop", "default", "--yes", "--url", url)).toBe(0);

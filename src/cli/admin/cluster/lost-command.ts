@@ -134,6 +134,7 @@ async function show(source: LostFiles, { json, done }: LostFlags, { stdout }: Cl
         `# ${source.name}: ${plural(writes.length, "write")} to ${title}, lost/${file}\n${commandsOf(writes)}`,
       );
     }
+    await stdout.drained?.();
     if (done === true) await source.settle(file);
   }
   return files.length;

@@ -70,6 +70,18 @@ describe("kvorum keyspace create and alter", () => {
     ]);
   });
 
+  it("send only the limits that were given, whatever those of default are", async () => {
+    const { node, change, says } = await plannedCluster();
+    const cache = { maxBytes: 1000, eviction: "allkeys-lru" } as const;
+    change({
+      keyspaces: node.state.keyspaces.map((each) => ({ ...each, limits: { ...each.limits, ...cache } })),
+    });
+    await says("keyspace create a --max-value-bytes 1KiB");
+    expect(node.adminRequests).toEqual([
+      { type: "keyspace-create", spec: { name: "a", replication: "raft", limits: { maxValueBytes: 1024 } } },
+    ]);
+  });
+
   it.each([
     ["--survives planet", "Choose one of node, zone, region."],
     ["--regions=", "a region is missing"],
@@ -95,7 +107,16 @@ describe("kvorum keyspace create and alter", () => {
       });
     // Another operator has undone the change meanwhile.
     change({ catalogVersion: 9 });
-    expect((await says("keyspace alter default --replicas 5 --timeout 0")).code).toBe(0);
+    for (const flag of ["--replicas", "--shards"])
+      expect(await says(`keyspace alter default ${flag} 5`)).toMatchObject({
+        code: 1,
+        err: expect.stringContaining("instead of 5"),
+      });
+    change({ placement: fakePlacement({ copies: 2, underReplicated: 1 }) });
+    expect(await says("keyspace alter default --replicas 3")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("only 2 of its 3 replicas"),
+    });
     const copying = fakePlacement({ copies: 1, underReplicated: 1, unsettled: 1 }, { moving: [COPY] });
     change({ placement: copying });
     const { exit, out, err } = start("keyspace alter default --replicas 3", fakeProcess({ isTTY: true }));
@@ -137,7 +158,7 @@ describe("kvorum node remove, below a keyspace's replicas,", () => {
     fakeProcess({ isTTY: true, stdin: Object.assign(Readable.from([text]), { isTTY: true }) });
 
   it.each([
-    ["warns a script", "", fakeProcess, true],
+    ["warns a script if the node is down", "", fakeProcess, true],
     ["asks in a terminal, and takes yes", "", () => typing("y\n"), true],
     ["takes an empty line for no", "", () => typing("\n"), false],
     ["takes the end of the input for no", "", () => typing(""), false],
@@ -149,6 +170,14 @@ describe("kvorum node remove, below a keyspace's replicas,", () => {
     expect(err).toContain(`warning: without n3: ${NO_ZONES.text}`);
     expect(code).toBe(isRemoved ? 0 : 1);
     expect(node.adminRequests.filter((request) => !("dryRun" in request))).toHaveLength(isRemoved ? 1 : 0);
+  });
+
+  it("refuses a script without --yes if the node is up", async () => {
+    const { node, change, says } = await plannedCluster();
+    change({ nodes: node.state.nodes.map((info) => ({ ...info, up: true })) });
+    expect((await says("node remove n3 --no-wait")).code).toBe(1);
+    expect(node.adminRequests.filter((request) => !("dryRun" in request))).toEqual([]);
+    expect((await says("node remove n3 --no-wait --yes")).code).toBe(0);
   });
 });
 
@@ -178,6 +207,15 @@ it("the first resharding warns of what stops working, also in a dry run", async 
   });
   for (const flag of ["--dry-run", "--no-wait"]) expect(await alter(`--shards 2 ${flag}`)).toContain(warning);
   expect(await alter("--shards 1 --no-wait")).not.toContain(warning);
+});
+
+it("kvorum keyspace spread ends when the replicas have moved", async () => {
+  const { change, start } = await plannedCluster();
+  change({ placement: fakePlacement({ unsettled: 1 }, { moving: [COPY] }) });
+  const { exit, err } = start("keyspace spread default", fakeProcess({ isTTY: true }));
+  await expect.poll(err).toContain("copying to n2");
+  change({ placement: fakePlacement() });
+  expect(await exit).toBe(0);
 });
 
 it("kvorum status --wait also waits for the voters of the system group", async () => {

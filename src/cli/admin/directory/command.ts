@@ -147,13 +147,20 @@ async function keys({ directory, flags, style }: Call): Promise<Outcome> {
 async function reassign(
   { directory, words, flags, style }: Call,
   verb: "move" | "share",
-  body: object,
+  body: { readonly to?: string | undefined; readonly owners?: number | undefined },
 ): Promise<Outcome> {
   const key = words[0]!;
   const begun = await directory.post(verb, { key, ...body });
   // Waits need no timeout: a server that does not hand over loses its lease.
   const isDone = ({ moving, owners }: Placement): boolean => !moving || owners.length === 0;
   const placement = flags.wait ? await retry(() => directory.placement(key), isDone) : begun;
+  const { to } = body;
+  const hasArrived = placement.owners.some(({ name, url }) => to === undefined || to === name || to === url);
+  if (flags.wait && verb === "move" && !hasArrived)
+    throw new CliError(
+      oneLine(`${key} has not arrived at ${to ?? "another server"}`),
+      "`kvorum directory lookup` says who owns it, and `show` which servers are up.",
+    );
   return [placement, placementsText([placement], style)];
 }
 

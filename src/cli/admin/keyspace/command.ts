@@ -19,7 +19,7 @@ import type { AdminInput } from "../../../server/security/administer.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { clusterView } from "../../shared/remote/cluster-status.ts";
 import type { ShardView } from "../../../node/report/cluster-view.ts";
-import { usage, oneOf } from "../../shared/failure.ts";
+import { CliError, usage, oneOf } from "../../shared/failure.ts";
 import {
   answerOption,
   frontEndChoice,
@@ -37,7 +37,7 @@ import { reshardingWarnings } from "./resharding-warnings.ts";
 import { promote } from "./promote.ts";
 import { migrationText } from "../../shared/text/migration.ts";
 import { addGossip, type GossipFlags, gossipOf } from "./gossip-flags.ts";
-import { handOver } from "./handover.ts";
+import { handOver, hiddenKeys } from "./handover.ts";
 import { jsonText, okLine, warningLine } from "../../shared/text/output.ts";
 import { defined } from "../../shared/input/defined.ts";
 import { requireKeyspace } from "./names.ts";
@@ -176,14 +176,12 @@ function addCreate(keyspace: Command, context: CliContext): void {
     .option(...DRY_RUN_OPTION)
     .option(...URL_OPTION)
     .action(async (name: string, flags: CreateFlags) => {
-      const changed = limitsOf(flags);
+      const limits = limitsOf(flags);
       const declared = { ...declarationOf(name, flags), ...localityOf(flags) };
       const reached = await reachNode(nodeUrls(flags.url, context.env));
-      const { url, status } = reached;
-      // The request carries both limits or none: what is not given is taken from the default keyspace.
-      const defaults = status.keyspaces.find((info) => info.name === "default")?.limits ?? DEFAULT_LIMITS;
-      const limits = Object.keys(changed).length === 0 ? {} : { limits: { ...defaults, ...changed } };
-      const request = { type: "keyspace-create", spec: { ...declared, ...limits } } as const;
+      const { url } = reached;
+      const spec = { ...declared, ...(!isEmpty(limits) && { limits }) };
+      const request = { type: "keyspace-create", spec } as const;
       if (flags.dryRun === true) return showPlan(context, reached, request);
       await send(context, url, request);
       return warnOfShortfalls(context, url, name);
@@ -228,8 +226,6 @@ function declarationOf(name: string, flags: CreateFlags): KeyspaceDeclaration {
   });
   return { name, ...chosen, ...frontEndChoice(flags) };
 }
-
-const DEFAULT_LIMITS = { maxKeyBytes: 65_536, maxValueBytes: 16_777_216 };
 
 function addLook(keyspace: Command, context: CliContext): void {
   const list = command(keyspace, "list")
@@ -362,7 +358,7 @@ async function alterKeyspace(name: string, flags: AlterFlags, context: CliContex
   if (isEmpty(placement) || !flags.wait) return;
   await (name === SYSTEM_KEYSPACE
     ? untilVotersSettled(context, reached, { timeoutMs, catalogVersion })
-    : untilKeyspaceSettled(context, reached, name, { timeoutMs, catalogVersion }));
+    : untilKeyspaceSettled(context, reached, name, { timeoutMs, catalogVersion }, { shards, replicas }));
 }
 
 const isEmpty = (fields: object): boolean => Object.keys(fields).length === 0;
@@ -370,7 +366,7 @@ const isEmpty = (fields: object): boolean => Object.keys(fields).length === 0;
 function addChange(keyspace: Command, context: CliContext): void {
   const spread = command(keyspace, "spread <name>")
     .description(
-      "Spread the shards of a keyspace evenly over all present nodes while it serves. " +
+      "Spread the shards of a keyspace evenly over all present nodes while it serves, and wait until they have moved. " +
         "The cluster also does this by itself.",
     )
     .option(...DRY_RUN_OPTION)
@@ -378,9 +374,10 @@ function addChange(keyspace: Command, context: CliContext): void {
     .action(async (name: string, flags: UrlFlag & { dryRun?: true }) => {
       const reached = await reachNode(nodeUrls(flags.url, context.env));
       const request = { type: "keyspace-spread", name } as const;
-      await (flags.dryRun === true
-        ? showPlan(context, reached, request)
-        : send(context, reached.url, request));
+      if (flags.dryRun === true) return showPlan(context, reached, request);
+      const { detail, catalogVersion } = await requestChange(reached.url, request);
+      context.stdout.write(okLine(context.style, detail));
+      return untilKeyspaceSettled(context, reached, name, { timeoutMs: Infinity, catalogVersion });
     });
   addHelp(spread, [["kvorum keyspace spread default", ""]]);
 
@@ -394,6 +391,12 @@ function addChange(keyspace: Command, context: CliContext): void {
     .action(async (name: string, flags: UrlFlag & { discard?: true }) => {
       const { url } = await reachNode(nodeUrls(flags.url, context.env));
       await send(context, url, { type: "keyspace-take-over", name, discard: flags.discard === true });
+      const left = await hiddenKeys(url, name);
+      if (left > 0)
+        throw new CliError(
+          `${name} still hides ${plural(left, "key")} of default`,
+          "`KVORUM HIDDEN *` lists them. To delete them, add --discard.",
+        );
     });
   addHelp(takeOver, [["kvorum keyspace take-over carts", ""]]);
 
@@ -421,7 +424,10 @@ function addChange(keyspace: Command, context: CliContext): void {
   const drop = command(keyspace, "drop <name>")
     .description("Delete a keyspace with all its data, on every node. This cannot be undone.")
     .option("--yes", "really do it")
-    .option("--force", "also if other keyspaces may lose their parts of transactions that it has decided")
+    .option(
+      "--force",
+      "also if other keyspaces may lose their parts of transactions that it has decided, or if etcd keeps its data",
+    )
     .option(...URL_OPTION)
     .action(async (name: string, flags: UrlFlag & { yes?: true; force?: true }) => {
       const { url, status } = await reachNode(nodeUrls(flags.url, context.env), name);
@@ -429,9 +435,9 @@ function addChange(keyspace: Command, context: CliContext): void {
       if (flags.yes !== true) {
         throw usage(
           isExternal(found.replication)
-            ? `this would drop keyspace ${name}, and leave its data in ${found.replication}`
+            ? `this would delete all data of keyspace ${name} in ${found.replication}, for good`
             : `this would delete all data of keyspace ${name} (${plural(found.shards, "shard")} on ${plural(found.replicas, "node")}), for good`,
-          `If that is meant: kvorum keyspace drop ${name} --yes`,
+          "If that is meant, add --yes.",
         );
       }
       await send(context, url, { type: "keyspace-drop", name, ...(flags.force && { force: true }) });

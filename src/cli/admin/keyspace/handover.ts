@@ -19,7 +19,8 @@ export function handOver(
     const isTakeOver = request.type === "keyspace-take-over";
     const task = `${isTakeOver ? "taking over keys for" : "creating"} ${name}`;
     progress.update(task);
-    const total = isTakeOver ? await hiddenKeys(url, name) : undefined;
+    // Only for the bar: if the node cannot tell, the request itself says what is wrong.
+    const total = isTakeOver ? await hiddenKeys(url, name).catch(() => undefined) : undefined;
     const ended = new AbortController();
     const answer = administer(url, request).finally(() => ended.abort());
     void follow(url, name, ended.signal, progress, task, total);
@@ -27,13 +28,13 @@ export function handOver(
   });
 }
 
-/** Only for the bar: if the node cannot tell, the request itself says what is wrong. */
-async function hiddenKeys(url: string, name: string): Promise<number | undefined> {
-  const report = await lookUp(url, "/v1/prefixes").catch(() => null);
-  return report?.hidden.find(({ keyspace }) => keyspace === name)?.keys;
+/** How many keys of `default` the keyspace hides. */
+export async function hiddenKeys(url: string, name: string): Promise<number> {
+  const { hidden } = await lookUp(url, "/v1/prefixes");
+  return hidden.find(({ keyspace }) => keyspace === name)?.keys ?? 0;
 }
 
-/** Never fails, for the same reason. */
+/** Never fails: it only feeds the bar. */
 async function follow(
   url: string,
   name: string,

@@ -122,7 +122,7 @@ export async function promote(
   if (!isConfirmed)
     throw usage(
       "this may lose acknowledged writes, and nothing was changed",
-      `Start every node that still has its data first. Then: kvorum keyspace promote ${name}${only === undefined ? "" : ` --shard ${only}`} --yes`,
+      "Start every node that still has its data first. Then add --yes.",
     );
   for (const { shard, node } of plans) {
     const detail = await administer(view.askedUrl, {

@@ -11,7 +11,7 @@ import { addHelp, command, type ReportFlags, selector, URL_OPTION } from "../../
 import { count } from "../../shared/input/count.ts";
 import { withProgress } from "../../shared/progress/progress.ts";
 import { type Query, RemoteData } from "../../shared/remote/data.ts";
-import { administer, nodeUrls, reachNode } from "../../shared/remote/http-client.ts";
+import { administer, fetchCurrentStatus, nodeUrls, reachNode } from "../../shared/remote/http-client.ts";
 import { jsonText, okLine } from "../../shared/text/output.ts";
 import { printable } from "../../shared/text/printable.ts";
 import { right, table } from "../../shared/text/table.ts";
@@ -32,7 +32,6 @@ interface ScanFlags extends ReportFlags {
 }
 
 const PAGE = 1000;
-const POLL_MS = 100;
 const NO_WAIT = ["--no-wait", "wait neither for an earlier move nor for this one"] as const;
 
 /** On one line. */
@@ -102,8 +101,8 @@ async function carryOut(request: RangeRequest, flags: ChangeFlags, context: CliC
   const detail = await administer(url, request);
   context.stdout.write(okLine(context.style, detail));
   if (!flags.wait) return;
-  // This node may not have heard of it yet.
-  await sleep(POLL_MS);
+  // A node that has not heard of the change yet would report that nothing moves.
+  await fetchCurrentStatus(url);
   await untilStill(context, url, request.name);
 }
 

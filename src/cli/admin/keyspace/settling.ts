@@ -73,12 +73,18 @@ function workOfVoters({ placement, replicas, nodes }: NodeStatus): Work | null {
   return isDone ? null : { task: "changing the voters of the system group" };
 }
 
-/** Until the keyspace has all that the nodes can give it. */
+interface Asked {
+  readonly shards?: number | "auto" | undefined;
+  readonly replicas?: number | undefined;
+}
+
+/** Until the keyspace has all that the nodes can give it. Throws if it has come to rest without what was asked. */
 export async function untilKeyspaceSettled(
   context: CliContext,
   reached: Reached,
   name: string,
   wait: Wait,
+  asked: Asked = {},
 ): Promise<void> {
   const last = await settle(context, reached, wait, (status) => {
     if (!status.keyspaces.some((each) => each.name === name))
@@ -92,7 +98,23 @@ export async function untilKeyspaceSettled(
   if (progress === undefined) return;
   const { copies, wanted } = progress;
   // The progress counts retired shards too.
-  const { shards } = last.keyspaces.find((each) => each.name === name)!;
+  const { shards, shardList } = last.keyspaces.find((each) => each.name === name)!;
+  if (typeof asked.shards === "number" && shards !== asked.shards)
+    throw new CliError(
+      `${name} has ${plural(shards, "shard")} instead of ${asked.shards}: the change was taken back`,
+      "`kvorum status` says why, unless somebody has asked for another number.",
+    );
+  if ((asked.replicas ?? wanted) !== wanted)
+    throw new CliError(
+      `${name} wants ${plural(wanted, "replica")} instead of ${asked.replicas}`,
+      "Somebody has asked for another number meanwhile.",
+    );
+  const placed = Math.min(wanted, ...shardList.map(({ replicas }) => replicas.length));
+  if (asked.replicas !== undefined && copies < placed)
+    throw new CliError(
+      `a shard of ${name} has only ${copies} of its ${placed} replicas`,
+      "It gets the others when their nodes are up: see `kvorum status`.",
+    );
   const has =
     copies < wanted ? `${copies} of the ${wanted} replicas that it wants` : plural(copies, "replica");
   context.stdout.write(okLine(context.style, `${name} has ${plural(shards, "shard")}, each with ${has}`));

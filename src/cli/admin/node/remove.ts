@@ -20,9 +20,6 @@ import { DRY_RUN_OPTION, showPlan } from "../keyspace/dry-run.ts";
 import { requireNode } from "./names.ts";
 import { urlsBeside } from "./waiting.ts";
 
-/** Scripts that were written when the command did not wait must neither hang nor fail. */
-const SCRIPT_WAIT_MS = 60_000;
-
 interface RemoveFlags {
   readonly url?: string;
   readonly timeout?: string;
@@ -34,28 +31,24 @@ interface RemoveFlags {
 export function addRemove(node: Command, context: CliContext): void {
   const remove = command(node, "remove <name>")
     .description(
-      "Remove a node from the cluster: move its replicas to other nodes, and say when it may be stopped.",
+      "Remove a node from the cluster: move its replicas to other nodes, and wait until it may be stopped.",
     )
     .option("--timeout <duration>", "fail unless the node may be stopped by then")
     .option("--no-wait", "only start the removal")
-    .option("--yes", "do not ask, even if keyspaces are left with fewer replicas than they want")
+    .option("--yes", "even if keyspaces are left with fewer replicas than they want")
     .option(...DRY_RUN_OPTION)
     .option(...URL_OPTION)
     .action((name: string, flags: RemoveFlags) => removeNode(name, flags, context));
-  addHelp(
-    remove,
-    [
-      ["kvorum node remove n1 --dry-run", "what would move, and what would be missing"],
-      ["kvorum node remove n1", ""],
-      ["kvorum node remove n1 --timeout 1h && systemctl disable --now kvorum", "in a script"],
-    ],
-    "Without --timeout and without a terminal it waits for a minute at most, and succeeds even if replicas still move.",
-  );
+  addHelp(remove, [
+    ["kvorum node remove n1 --dry-run", "what would move, and what would be missing"],
+    ["kvorum node remove n1", ""],
+    ["kvorum node remove n1 && systemctl disable --now kvorum", "in a script"],
+  ]);
 }
 
 async function removeNode(name: string, flags: RemoveFlags, context: CliContext): Promise<void> {
   const { stdout, style } = context;
-  const timeout = durationOf("--timeout", flags.timeout, 0);
+  const timeout = durationOf("--timeout", flags.timeout, 0) ?? Infinity;
   const reached = await reachCurrent(flags.url, context);
   const { url, status } = reached;
   const node = requireNode(status, name);
@@ -67,14 +60,13 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
   if (!flags.wait) return;
   // The node itself may never hear that it is out.
   const urls = status.id === id ? [...urlsBeside(status, name), url] : [url, ...urlsBeside(status, name)];
-  const limit = timeout ?? (stdout.isTTY ? Infinity : SCRIPT_WAIT_MS);
   const blocker = await withProgress(context, async (progress) => {
     let total = 0;
     const look = async (): Promise<string | null> => {
       const seen = (await reachNode(urls)).status;
       const left = groupsOf(seen, id);
       total = Math.max(total, left);
-      const why = whyMember(seen, id, left);
+      const why = whyMember(seen, id, left) ?? whyUnreplaced(status, seen, id);
       const task =
         why !== null && (left === 0 || !isListed(seen, id))
           ? `removing ${name} (${why})`
@@ -86,16 +78,16 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
       progress.update(`removing ${name} (${messageOf(error)})`);
       return messageOf(error);
     };
-    return poll(() => look().catch(failed), limit);
+    return poll(() => look().catch(failed), timeout);
   });
   if (blocker === null) {
     stdout.write(okLine(style, `${name} has left the cluster: it may be stopped, and its directory deleted`));
     return;
   }
-  const warning = `do not stop ${name} yet: ${blocker}`;
-  const advice = "The removal goes on. Repeat this command to wait for it.";
-  if (timeout !== undefined) throw new CliError(warning, advice);
-  context.stderr.write(warningLine(`${warning}. ${advice}`));
+  throw new CliError(
+    `do not stop ${name} yet: ${blocker}`,
+    "The removal goes on. Repeat this command to wait for it, or follow it with `kvorum status --wait`.",
+  );
 }
 
 const isListed = ({ nodes }: NodeStatus, id: NodeId): boolean => nodes.some((info) => info.id === id);
@@ -121,9 +113,22 @@ function whyMember({ name, ready, nodes }: NodeStatus, id: NodeId, groups: numbe
   return ready ? null : `${name}, which was asked, is not ready`;
 }
 
+/** A shard under views lets a member go as soon as enough others are in sync, even if its successor is down. */
+function whyUnreplaced(before: NodeStatus, now: NodeStatus, id: NodeId): string | null {
+  const shardsOf = ({ keyspaces }: NodeStatus) => keyspaces.flatMap(({ shardList }) => shardList);
+  const holders = new Map(shardsOf(before).map(({ group, replicas }) => [group, replicas]));
+  const awaited = shardsOf(now).flatMap(({ group, replicas, inSync }) => {
+    const former = holders.get(group);
+    if (inSync === undefined || former?.includes(id) !== true) return [];
+    return replicas.filter((node) => ![...former, ...inSync.replicas, ...inSync.barred].includes(node));
+  });
+  const names = now.nodes.filter((info) => awaited.includes(info.id)).map(({ name }) => name);
+  return names.length === 0 ? null : `the replicas that replace its own are not complete at ${listOf(names)}`;
+}
+
 /**
- * What keyspaces lose when a node is removed, and the question before that happens. Warns of the losses. In a
- * terminal it asks too, unless `isSure`, and throws if the answer is no.
+ * Warns of what keyspaces lose when a node is removed, and throws unless that is accepted: by `isSure`, or by the
+ * answer in a terminal. A script need not accept it for a node that is down, whose copies are missing already.
  */
 async function confirmLosses(
   context: CliContext,
@@ -135,10 +140,16 @@ async function confirmLosses(
   const losses = [...lostReplicas(reached.status, node), ...(await lostGoals(reached, node))];
   if (losses.length === 0) return;
   for (const loss of losses) stderr.write(warningLine(printable(`without ${node.name}: ${sentence(loss)}`)));
-  if (isSure || stdin.isTTY !== true || !stderr.isTTY) return;
-  stderr.write(`Remove ${node.name} all the same? [y/N] `);
-  if (/^y(es)?$/i.test((await readAnswer(context)).trim())) return;
-  throw new CliError(`${node.name} was not removed`, "Add a node first: kvorum node add NAME");
+  const canAsk = stdin.isTTY === true && stderr.isTTY;
+  if (isSure || (!canAsk && !node.up)) return;
+  if (canAsk) {
+    stderr.write(`Remove ${node.name} all the same? [y/N] `);
+    if (/^y(es)?$/i.test((await readAnswer(context)).trim())) return;
+  }
+  throw new CliError(
+    `${node.name} was not removed`,
+    "Add a node first, as `kvorum node add NAME` shows, or accept this with --yes.",
+  );
 }
 
 /** Needs no planner, so it also warns before an upgrade is finished. */

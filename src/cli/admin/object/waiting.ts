@@ -158,10 +158,6 @@ export async function act(
   await withProgress(context, (progress) =>
     Promise.all(Array.from({ length: OBJECTS_AT_ONCE }, () => actOnRest(progress))),
   );
-  if (action === "discard" && flags.all && spared > 0)
-    stderr.write(
-      `Not discarded: ${plural(spared, "late task")} that no server had tried yet. Such work still runs.\n`,
-    );
   const ended = schedulesText("has ended", discarded, ids).trim();
   if (ended !== "") stderr.write(`${ended}\n`);
   const verb = action === "retry" ? "retried" : "discarded";
@@ -175,6 +171,11 @@ export async function act(
       exitCode,
     );
   }
+  if (action === "discard" && flags.all && spared > 0)
+    throw new CliError(
+      `${verb} ${plural(done, "task")}, but not ${plural(spared, "late task")} that no server had tried yet`,
+      "Such work still runs. It can be discarded once it has failed.",
+    );
   if (done < ids.length)
     throw new CliError(
       `${verb} ${done} of ${plural(ids.length, "task")}: the rest no longer waits, or needs another remedy`,
