@@ -1,5 +1,5 @@
 /** The real process behind the command line. */
-import { fstatSync, writeFileSync } from "node:fs";
+import { fchmodSync, fstatSync, writeFileSync } from "node:fs";
 import { packageVersion } from "../io/package-version.ts";
 import { obeyParent } from "../io/world/platform/children.ts";
 import { onStopSignal } from "../io/world/platform/signals.ts";
@@ -60,7 +60,16 @@ function standardOutput(stream: Stream, stderr: Output): Output {
     stderr.write(`error: the output is incomplete (${error.message})\n`);
     process.exit(EXIT.failed);
   });
-  return Object.assign(output, { mustBeRead: () => void (mustBeRead = true) });
+  return Object.assign(output, {
+    mustBeRead: () => void (mustBeRead = true),
+    makePrivate: () => makePrivate(stream.fd),
+  });
+}
+
+/** The shell creates a file that everybody may read. One that belongs to another user is that user's choice. */
+function makePrivate(fd: number): void {
+  const stats = fstatSync(fd);
+  if (stats.isFile() && stats.uid === process.geteuid?.()) fchmodSync(fd, 0o600);
 }
 
 /** If standard error is closed, the command continues, so that its exit code still reports the outcome. */

@@ -194,4 +194,8 @@ export const SINCE = {
   closedDamage: 13,
   /** `quarantine-forget`. */
   forgottenCases: 13,
+  /** The catalog tells whether a user has ever been deleted. */
+  deletedUsers: 13,
+  /** A restore that replaces a whole keyspace forgets the idempotency keys of the writes that it undoes. */
+  undoneWrites: 13,
 } as const;

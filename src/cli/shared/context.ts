@@ -13,6 +13,8 @@ export interface Output {
   drained?(): Promise<void>;
   /** From now on a reader that leaves early is a failure. */
   mustBeRead?(): void;
+  /** If it is a file, only its owner may read it from now on. */
+  makePrivate?(): void;
   readonly isTTY: boolean;
   readonly columns: number;
   readonly rows: number;

@@ -91,7 +91,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   700: ".locks .prepared",
 
   // Backups
-  720: ".position .restore .restore-tidy .header .restore-clear .restore-pending .restore-vacate",
+  720: ".position .restore .restore-tidy .header .restore-clear .restore-pending .restore-vacate .restore-forget",
 
   // Prefixes
   740: ".prefix-assign .prefix-states .prefix-recall .prefix-headers .prefix-elements .prefix-peek",

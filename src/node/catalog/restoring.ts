@@ -189,6 +189,9 @@ export function whyRestoreRefuses(
     return namedKeys(operation).writes.every((key) => closed?.isClearing(group, key) === true)
       ? null
       : "These keys are not closed for a replacement.";
+  // Only a whole keyspace has the empty key among its closed ones.
+  if (name === ".restore-forget")
+    return closed?.isClearing(group, "") === true ? null : "This keyspace is not closed for a replacement.";
   if (name === ".restore" || name === ".restore-hidden") {
     const token = keyArg(callsOf(operation)[0]!.args, 1);
     if (

@@ -295,6 +295,8 @@ export interface Catalog {
   readonly systemReplicas?: number;
   /** If empty, no login is required. */
   readonly users: readonly CatalogUser[];
+  /** Whether no user has ever been deleted. Absent without users, or if the first is older than `SINCE.deletedUsers`. */
+  readonly hasEveryUser?: boolean;
   /** The members of publish/subscribe. */
   readonly channels: ChannelMembership;
   /** Absent until one is set. Read them with `settingAt`. */

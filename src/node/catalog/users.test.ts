@@ -5,6 +5,7 @@ import type { CatalogCommand } from "./command-types.ts";
 import { applyCatalogCommand } from "./commands.ts";
 import type { CatalogResult } from "./refusal.ts";
 import { type Catalog, decodeCatalog, EMPTY_CATALOG, encodeCatalog } from "./state.ts";
+import { mayHaveDeletedUsers } from "./users.ts";
 
 const VERIFIER = "scrypt$32768$8$3$c2FsdHNhbHRzYWx0c2FsdA$a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5";
 const OTHER = VERIFIER.replace("$c2", "$d2");
@@ -35,6 +36,14 @@ const withAdmin = (): void => {
 const user = (name: string) => catalog.users.find((candidate) => candidate.name === name);
 
 describe("users", () => {
+  test("may have been deleted if the first is older than the catalog's record", () => {
+    withAdmin();
+    const { hasEveryUser: _recorded, ...upgraded } = catalog;
+    catalog = upgraded;
+    apply({ type: "user-set", name: "ada", verifier: VERIFIER, grants: READER });
+    expect([EMPTY_CATALOG, catalog].map(mayHaveDeletedUsers)).toEqual([false, true]);
+  });
+
   test("are set, changed piece by piece, and deleted", () => {
     withAdmin();
     expect(apply({ type: "user-set", name: "ada", verifier: VERIFIER, grants: READER })).toEqual({

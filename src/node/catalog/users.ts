@@ -12,8 +12,9 @@ import {
   type UserSet,
 } from "../../api/users.ts";
 import { plural } from "../../core/text/plural.ts";
+import { SINCE } from "../../core/versions.ts";
 import { badRequest, contradiction, type Outcome, type Refusal } from "./refusal.ts";
-import type { Catalog, CatalogUser } from "./state.ts";
+import { type Catalog, type CatalogUser, clusterVersion } from "./state.ts";
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$/;
 const PATTERN = /^[a-z0-9._*?-]{1,63}$/;
@@ -57,9 +58,10 @@ export function setUser(catalog: Catalog, wanted: UserSet): Outcome {
   };
   const next =
     known === undefined ? [...users, user] : users.map((other) => (other === known ? user : other));
+  const beginsRecord = users.length === 0 && clusterVersion(catalog) >= SINCE.deletedUsers;
   return (
     withoutAdmin(next) ?? {
-      changes: { users: next },
+      changes: { users: next, ...(beginsRecord && { hasEveryUser: true }) },
       detail: `user ${user.name} may ${describeGrants(grants, channels)}${hasLimits(limits) ? `; at each node ${describeLimits(limits)}` : ""}`,
     }
   );
@@ -68,8 +70,13 @@ export function setUser(catalog: Catalog, wanted: UserSet): Outcome {
 export function deleteUser(catalog: Catalog, name: string): Outcome {
   if (!catalog.users.some((user) => user.name === name)) return badRequest(`There is no user "${name}".`);
   const next = catalog.users.filter((user) => user.name !== name);
-  return withoutAdmin(next) ?? { changes: { users: next }, detail: `user ${name} is deleted` };
+  const changes = { users: next, ...(catalog.hasEveryUser === true && { hasEveryUser: false }) };
+  return withoutAdmin(next) ?? { changes, detail: `user ${name} is deleted` };
 }
+
+/** If so, a restore adds no users, since it cannot tell a lost one from a deleted one. The last user always stays. */
+export const mayHaveDeletedUsers = ({ users, hasEveryUser }: Catalog): boolean =>
+  users.length > 0 && hasEveryUser !== true;
 
 /** Such as `read *, write carts, publish news:*`. */
 export function describeGrants(grants: readonly Grant[], channels: readonly ChannelGrant[] = []): string {

@@ -1,5 +1,6 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { element, Harm } from "../../node/cluster/repair/harm.testkit.ts";
+import type { Restore } from "./restore.ts";
 import { Scene } from "./restore.testkit.ts";
 
 test("a restore names the damaged keys, also of several chunks, and brings the others", async () => {
@@ -11,8 +12,9 @@ test("a restore names the damaged keys, also of several chunks, and brings the o
   source.revert("n1", element("a"), element("l\0\0\0\0\0\0"));
   const scene = new Scene();
   await scene.backUp("u", source);
-  const named = JSON.stringify(await scene.restore({})).match(/u:\w+(?=.. is damaged)/g);
-  expect(named).toEqual(["u:list", "u:set"]);
+  const afterCheck = vi.fn<(restore: Restore) => void>();
+  await scene.restore({ afterCheck });
+  expect([...afterCheck.mock.lastCall![0].damagedKeys]).toEqual(["u:list", "u:set"]);
   expect(scene.do("n1", "lpush u:list a")).toMatch(/^DAMAGED/);
   expect(scene.do("n1", "lpush u:intact a")).toBe(6001);
 });

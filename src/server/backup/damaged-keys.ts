@@ -1,4 +1,5 @@
 /** Finds the collections of a backup that contradict themselves, by the checks of `kvorum verify`. */
+import { plural } from "../../core/text/plural.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
 import type { Piece } from "../../data/engine/keys/backup-pieces.ts";
 import { elementCount, headerType, isCollection } from "../../data/engine/records/header.ts";
@@ -22,5 +23,10 @@ export function damageFinder(found: Set<string>): (piece: Piece) => void {
   };
 }
 
-export const noteOnDamaged = (key: string): string =>
-  `${textOfKey(key)} is damaged in the backup, as it was in its source: run \`kvorum verify --repair\`, or delete it`;
+const MAX_NAMED_KEYS = 20;
+
+/** Such as `2 damaged keys: "a", "b"`. */
+export function describeDamage(keys: ReadonlySet<string>): string {
+  const named = [...keys].slice(0, MAX_NAMED_KEYS).map(textOfKey);
+  return `${plural(keys.size, "damaged key")}: ${named.join(", ")}${keys.size > named.length ? ", …" : ""}`;
+}

@@ -257,6 +257,10 @@ export const historySchema = z.object({
     .nullable()
     .meta({ description: "The time of the cluster's last backup, in any place." }),
   floor: z.int().meta({ description: "Above the command numbers that the keyspace has used." }),
+  onlyUsers: z
+    .array(z.string())
+    .exactOptional()
+    .meta({ description: "The cluster's users, if it may have deleted one. A restore then adds no others." }),
 });
 
 export const diskSchema = z.object({

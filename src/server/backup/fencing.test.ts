@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { RECOVERY_LEAP } from "../../core/replication/recovery-leap.ts";
 import { firstSerialOf, MAX_COMMAND_NUMBER } from "../../data/types/directory/serials.ts";
 import { type Fencing, floorOf } from "./fencing.ts";
 import type { Count } from "./repository/manifest.ts";
@@ -34,6 +35,18 @@ test("a restore begins above what a later backup has seen, and above a drill of 
   ];
   expect(floorAt(90 * DAY, [old, { ...recent, commandNumber: 1e14 }])).toBeGreaterThan(1e14);
   expect(floorAt(90 * DAY, [old, recent])).toBeGreaterThan(floorAt(90 * DAY, [old], { isSource: true }));
+});
+
+test("each restore of one backup outruns ten recoveries since the last, also if the clock goes back", () => {
+  const counts = [{ time: 0, commandNumber: 5 }];
+  const skips: Count[] = [];
+  let reached = 5;
+  for (const time of [1000, 2000, 30 * DAY, DAY]) {
+    const commandNumber = floorAt(time, counts, { skips });
+    expect(commandNumber).toBeGreaterThan(reached + 10 * RECOVERY_LEAP);
+    skips.push({ time, commandNumber });
+    reached = commandNumber;
+  }
 });
 
 test("the newest backup alone outruns a drill", () => {

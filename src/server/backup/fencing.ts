@@ -20,10 +20,14 @@ const MIN_AGE_MS = 60_000;
  * The cluster that made the backup counts on by itself, unless all its nodes were put back from cold copies.
  * The skip is small, because nightly drills add up: a hundred years of them take a third of all numbers.
  */
-const skipInSource = (ageMs: number): number => 100 * ageMs;
+const skipInSource = (ageMs: number): number => RECOVERY_LEAP + 100 * ageMs;
 
-/** Any other cluster must outrun the source's commands, a burst of them, and its drills as well. */
-const skipElsewhere = (ageMs: number): number => 400 * ageMs + Math.min(1000 * ageMs, 2 ** 34);
+/** `kvorum recover` does not know where the backups are, so a restore allows for so many since the last count. */
+const RECOVERIES = 10;
+
+/** Any other cluster must outrun the source's commands, a burst of them, its drills and its recoveries. */
+const skipElsewhere = (ageMs: number): number =>
+  RECOVERIES * RECOVERY_LEAP + 400 * ageMs + Math.min(1000 * ageMs, 2 ** 34);
 
 export interface Fencing {
   /**
@@ -31,6 +35,8 @@ export interface Fencing {
    * earlier one may have been restored since. None if the restore needs no skip.
    */
   readonly counts: readonly Count[];
+  /** Where earlier restores of these backups have begun. Their clusters have counted on from there. */
+  readonly skips?: readonly Count[];
   /** Of the restored point in time, which may be later than its backup. */
   readonly moment?: Count;
   /** The tokens that the operator has named. */
@@ -48,18 +54,16 @@ const furthestFirst = (a: Count, b: Count): number => b.commandNumber - a.comman
 
 /** Throws if there is no room above the tokens that may have been issued. */
 export function floorOf(fencing: Fencing): number {
-  const { counts, moment, tokens, isSource, lastBackup = 0, original = 0, now } = fencing;
+  const { counts, skips = [], moment, tokens, isSource, lastBackup = 0, original = 0, now } = fencing;
   // A drill must not skip by the age of an old backup: once that is pruned, no later restore would get as far.
   // Nor from a moment, which may include the last drill's skip: a restore of an earlier moment does not see it.
   const all = moment === undefined ? counts : [...counts, moment];
-  const bases = isSource ? counts.toSorted(furthestFirst).slice(0, 1) : all;
+  const bases = isSource ? counts.toSorted(furthestFirst).slice(0, 1) : [...all, ...skips];
   // The same holds if the later backup is in another place, as with streams.
   const ageOf = (time: number): number => (isSource && lastBackup > time ? 0 : Math.max(now - time, 0));
   const skip = isSource ? skipInSource : skipElsewhere;
-  // The source may also have been recovered since, which lifts all keyspaces above the highest.
   const estimated = bases.reduce(
-    (floor, { commandNumber, time }) =>
-      Math.max(floor, commandNumber + RECOVERY_LEAP + skip(ageOf(time) + MIN_AGE_MS)),
+    (floor, { commandNumber, time }) => Math.max(floor, commandNumber + skip(ageOf(time) + MIN_AGE_MS)),
     Math.max(moment?.commandNumber ?? 0, original),
   );
   const named = tokens.map((token) => floorAbove(token, estimated));

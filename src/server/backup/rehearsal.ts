@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { SILENT } from "../../core/silent-logger.ts";
 import { plural } from "../../core/text/plural.ts";
-import { textOfKey } from "../../data/engine/failures.ts";
 import { packageVersion } from "../../io/package-version.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { readSettings } from "../embedded/node-settings.ts";
@@ -15,26 +14,26 @@ import type { Supervision } from "./attempts.ts";
 import { Backups } from "./cluster/backups.ts";
 import { Holder } from "./cluster/holder.ts";
 import { Restores } from "./cluster/restores.ts";
-import { noteOnDamaged } from "./damaged-keys.ts";
+import { describeDamage } from "./damaged-keys.ts";
 import { digestOf } from "./digest.ts";
-import { BackupError } from "./errors.ts";
+import { TestFailed } from "./errors.ts";
 import type { Manifest } from "./repository/manifest.ts";
 import { Repository } from "./repository/repository.ts";
 import { Restore, type Transfer } from "./restore.ts";
 import { takeBackup } from "./take.ts";
 
-const differs = (what: string): BackupError =>
-  new BackupError(
+const differs = (what: string): TestFailed =>
+  new TestFailed(
     `the test restore differs from the backup in ${what}`,
     "Do not rely on this backup. Run `kvorum verify`, and take another.",
   );
 
-/** Returns the number of keys compared, and a note on each that contradicts itself. */
+/** Returns the number of keys compared. Throws `TestFailed` if one differs, or contradicts itself. */
 export function rehearse(
   repository: Repository,
   manifest: Manifest,
   supervision: Supervision,
-): Promise<{ readonly keys: number; readonly damage: readonly string[] }> {
+): Promise<number> {
   const transfers = manifest.keyspaces.map((saved): Transfer => {
     // The temporary node is alone and in no region, and a split would only cost time and room.
     const { regions: _regions, splits: _splits, autoSplit: _autoSplit, ...spec } = saved.spec;
@@ -66,8 +65,11 @@ export function rehearse(
       await server.close();
     }
 
-    const damaged = [...restore.emptyCollections, ...restore.damagedKeys];
-    const named = damaged.length === 0 ? "" : `; damaged: ${damaged.map(textOfKey).join(", ")}`;
+    if (restore.damagedKeys.size > 0)
+      throw new TestFailed(
+        `the backup ${manifest.id} holds ${describeDamage(restore.damagedKeys)}`,
+        "The cluster had this damage. Run `kvorum verify --repair`, or delete the keys, and take another backup.",
+      );
     if (!isDeepStrictEqual(new Set(manifest.users), new Set(copy.users))) throw differs("its users");
     if (!isDeepStrictEqual(manifest.code, copy.code)) throw differs("its scripts and functions");
     const now = Date.now();
@@ -84,9 +86,9 @@ export function rehearse(
         shrunk,
       );
       if (found.sum !== wanted.sum)
-        throw differs(`${saved.spec.name} (${plural(found.keys, "key")} for ${wanted.keys}${named})`);
+        throw differs(`${saved.spec.name} (${plural(found.keys, "key")} for ${wanted.keys})`);
       keys += found.keys;
     }
-    return { keys, damage: damaged.map(noteOnDamaged) };
+    return keys;
   });
 }

@@ -19,7 +19,7 @@ import { covers, isIncomplete, overlaps, ownersOf, RUN_TOKEN } from "../../node/
 import { type ClosedKeys, DEFAULT_KEYSPACE, type RestoreRun } from "../../node/catalog/state.ts";
 import { inParallel, withRetries, type Supervision } from "./attempts.ts";
 import { decodeChunk, encodeChunk } from "./chunks.ts";
-import { damageFinder, noteOnDamaged } from "./damaged-keys.ts";
+import { damageFinder } from "./damaged-keys.ts";
 import {
   type Alarms,
   type Destination,
@@ -186,7 +186,8 @@ export class Restore {
   readonly #settled = new Set<string>();
   #bytesDone = 0;
   #isFinishing = false;
-  readonly emptyCollections = new Set<string>();
+  readonly #emptyCollections = new Set<string>();
+  /** The keys that contradict themselves in the backup. Empty collections are left out, and the others restored. */
   readonly damagedKeys = new Set<string>();
   readonly #limitNotes: string[] = [];
   /** The keyspaces to which keys of objects were sent. */
@@ -590,10 +591,11 @@ export class Restore {
     const send = (request: Finish): Promise<string[]> =>
       this.#withRetries(() => this.#endpoint.finish(request));
     if (alarms.length <= LAST_BATCHES) return send(finish);
-    // The users still come last, since the first one can lock this restore out.
+    // The first user can lock this restore out. Its keys then stay closed, until it is repeated with a login.
+    const added = await send({ ...finish, keys: [], alarms: [], recalls: [] });
     await send({ ...finish, users: [], alarms: [] });
     for (const each of alarms) await this.#withRetries(() => this.#endpoint.alarms(each));
-    return send({ ...finish, keys: [], alarms: [], recalls: [] });
+    return added;
   }
 
   async run(): Promise<Restored> {
@@ -640,9 +642,8 @@ export class Restore {
             " until `kvorum keyspace take-over`",
         );
     }
-    for (const key of this.emptyCollections)
+    for (const key of this.#emptyCollections)
       notes.push(`${textOfKey(key)} was left out: it is a damaged collection without elements`);
-    notes.push(...[...this.damagedKeys].map(noteOnDamaged));
     for (const hash of code ? manifest.code : [])
       notes.push(
         ...(await this.#withRetries(async () => this.#endpoint.code(await this.#repository.get(hash)))),
@@ -678,7 +679,10 @@ export class Restore {
       const wanted = decodeChunk(stored).filter(
         (piece) => isWanted(piece.key) && !(this.#replaces && isLock(piece)),
       );
-      for (const { key } of wanted.filter(isEmptyCollection)) this.emptyCollections.add(key);
+      for (const { key } of wanted.filter(isEmptyCollection)) {
+        this.#emptyCollections.add(key);
+        this.damagedKeys.add(key);
+      }
       const pieces = wanted.filter((piece) => !isEmptyCollection(piece));
       if (pieces.length === 0) return { pieces, isBroken: false };
       if (pieces.some(({ key }) => isOfObject(transfer, key))) this.#withObjects.add(destination.keyspace);

@@ -89,7 +89,7 @@ const KINDS = [
   "backups",
   "backups --object p:acme/ada --replace",
   "backups --merge --close",
-  "-",
+  "- --tokens-above 0",
   "backups --at MOMENT",
   "backups --no-users",
   "backups --merge",
@@ -137,7 +137,7 @@ test.each(IS_THOROUGH ? KINDS : KINDS.slice(0, 2))("restore %s", { timeout: 120_
   }
 });
 
-test("a merge with more alarms than its last request holds is not locked out by its users", async () => {
+test("a merge with more alarms than its last request holds adds its users before it opens the keys", async () => {
   const [count, folder] = [25_001, join(root, "many")];
   const source = await start();
   await source.cli("keyspace create p --shards 1");
@@ -153,7 +153,11 @@ test("a merge with more alarms than its last request holds is not locked out by 
   try {
     await cli("keyspace create p --shards 1");
     await send("zadd p:alarms 1 a2:other/bob");
-    await cli(`restore ${folder} --merge --close`);
+    await expect(cli(`restore ${folder} --merge --close`)).rejects.toThrow(
+      "as an administrator of the backup",
+    );
+    expect(await send("zcard p:alarms", true)).toMatch("closed");
+    await cli(`restore ${folder} --merge --close`, true);
     expect(await send("zcard p:alarms", true)).toBe(ENTRIES.length * count + 1);
   } finally {
     await close();

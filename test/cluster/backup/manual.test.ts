@@ -135,7 +135,7 @@ test("backups of an empty replacement neither pass for those of the lost cluster
 
   await send("set written-since 1");
   await cli("backup backups-lost --keep 1");
-  const refusal = await cli("restore backups-lost --merge").catch(String);
+  const refusal = await cli("restore backups-lost --keyspace default --replace").catch(String);
   await cli(`restore backups-lost --merge ${/--at \S+/.exec(refusal)![0]}`);
   expect(await send("get precious")).toBe("1");
   await cli("backup backups-lost --keep 1");

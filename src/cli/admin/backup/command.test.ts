@@ -8,7 +8,7 @@ import { SUPERVISION } from "../../../server/backup/restore.testkit.ts";
 import { takeBackup } from "../../../server/backup/take.ts";
 import { fakeProcess } from "../../shared/context.testkit.ts";
 
-test("a test restore names damaged keys, and with --strict fails until they are repaired", () =>
+test("a test restore names damaged keys, and fails until they are repaired", () =>
   Repository.temporary(async (repository) => {
     const source = new Harm(1);
     const backUp = async () => {
@@ -30,11 +30,11 @@ test("a test restore names damaged keys, and with --strict fails until they are 
     source.run("srem u:set a");
     source.revert("n1", element("a"));
     await backUp();
-    expect(await verify("--test")).toEqual({ code: 0, text: expect.stringMatching(/u:set. is damaged/) });
-    expect(await verify("--strict")).toEqual({ code: 1, text: expect.stringMatching(/holds 1 damaged key/) });
+    expect(await verify("--test")).toEqual({ code: 1, text: expect.stringMatching(/1 damaged key: .u:set/) });
+    expect(await verify("--strict")).toEqual({ code: 2, text: expect.stringMatching(/Write --test/) });
 
     source.run("del u:set");
     source.pass(1000);
     await backUp();
-    expect(await verify("--strict")).toEqual({ code: 0, text: expect.stringMatching(/1 key, all equal/) });
+    expect(await verify("--test")).toEqual({ code: 0, text: expect.stringMatching(/1 key, all equal/) });
   }));

@@ -11,7 +11,7 @@ import { plural } from "../../../core/text/plural.ts";
 import { formatBytes, formatDuration, parseNumber } from "../../../core/text/quantities.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
 import type { BackupEndpoint, Cut, ReportEndpoint } from "../../../server/backup/endpoint.ts";
-import { BackupError } from "../../../server/backup/errors.ts";
+import { BackupError, TestFailed } from "../../../server/backup/errors.ts";
 import { withPoint } from "../../../server/backup/point.ts";
 import { chunksOf, type Manifest, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Repository, Sink } from "../../../server/backup/repository/repository.ts";
@@ -49,16 +49,16 @@ interface Flags extends ClusterFlags, KeyFlag {
   readonly keep?: string;
   readonly at?: string;
   readonly test?: true;
-  readonly strict?: true;
 }
 
 const FOLLOW_PERIOD_MS = 3_600_000;
 const RESOLUTION_MS = { least: 100, usual: DEFAULT_RESOLUTION_MS, most: MAX_RESOLUTION_MS } as const;
 
 const KEEP_OPTION = ["--keep <count>", "remove all but so many of the newest backups"] as const;
-const TEST_OPTION = ["--test", "also restore into a temporary node, and compare"] as const;
-const strictOption = (): Option =>
-  new Option("--strict", "like --test, but fail if the backup holds damaged keys").implies({ test: true });
+const TEST_OPTION = [
+  "--test",
+  "also restore into a temporary node, and fail if a key differs or is damaged",
+] as const;
 
 const EXAMPLES = [
   ["kvorum backup backups", "the whole cluster; the next run stores only what changed"],
@@ -82,7 +82,6 @@ export function defineBackup(backup: Command, context: CliContext): void {
     .option("--resolution <duration>", "with --follow: from one restorable moment to the next (default: 1s)")
     .option(...KEEP_OPTION)
     .option(...TEST_OPTION)
-    .addOption(strictOption())
     .action(action((place, ...rest) => (place === "-" ? toStream(...rest) : toDirectory(place, ...rest))));
   command(backup, "list <source>")
     .description("List the backups in a directory, a bucket or a file.")
@@ -92,13 +91,18 @@ export function defineBackup(backup: Command, context: CliContext): void {
     .description("Check every backup against its checksums. Exit code 0: all are sound.")
     .addOption(selector("--at <time|id>", "only this backup"))
     .option(...TEST_OPTION)
-    .addOption(strictOption())
     .action(action(verify));
   command(backup, "prune <directory>")
     .description("Remove old backups, and what unfinished ones left behind.")
     .requiredOption(...KEEP_OPTION)
     .action(action(prune));
-  for (const each of [backup, ...backup.commands]) each.option(...KEY_OPTION);
+  for (const each of [backup, ...backup.commands])
+    each
+      .option(...KEY_OPTION)
+      .addOption(new Option("--strict").hideHelp())
+      .on("option:strict", () => {
+        throw usage("--strict is gone, since every test fails on damaged keys", "Write --test.");
+      });
   addHelp(backup, EXAMPLES, S3_HELP);
   for (const sub of backup.commands) addHelp(sub, examplesOf(sub, EXAMPLES), S3_HELP);
 }
@@ -216,6 +220,7 @@ async function toStream(flags: Flags, context: CliContext, session: Session): Pr
     );
   if (stdout.isTTY) throw usage("standard output is a terminal", "Redirect it to a file or a program.");
   stdout.mustBeRead?.();
+  stdout.makePrivate?.();
   const write = async (data: Uint8Array): Promise<void> => {
     stdout.write(data);
     await stdout.drained?.();
@@ -267,7 +272,12 @@ function toRepository(
   };
   let startedAt = 0;
   const finishAt = async (endpoint: ReportEndpoint, manifest: Manifest): Promise<void> => {
-    if (flags.test === true) session.say(await testRestore(repository, manifest, flags, session), aside);
+    try {
+      if (flags.test === true) session.say(await testRestore(repository, manifest, session), aside);
+    } catch (error) {
+      if (error instanceof TestFailed) await repository.markFailed(manifest.id);
+      throw error;
+    }
     // Backups that take longer than their period follow each other, and are not overdue.
     const interval = Math.ceil(Math.max(period, performance.now() - startedAt));
     await record(endpoint, manifest, flags, repeats ? interval : null, session);
@@ -303,23 +313,10 @@ function toRepository(
 const notePinned = (session: Session) => (id: string, pinFile: string) =>
   session.warn(`note: ${id} is kept, as it is being read or its restore is unfinished (${pinFile})`);
 
-async function testRestore(
-  repository: Repository,
-  manifest: Manifest,
-  flags: Flags,
-  session: Session,
-): Promise<string> {
+async function testRestore(repository: Repository, manifest: Manifest, session: Session): Promise<string> {
   const { rehearse } = await import("../../../server/backup/rehearsal.ts");
-  const { keys, damage } = await rehearse(repository, manifest, session);
-  for (const note of damage) session.warn(`warning: ${note}`);
-  // Such a backup still restores all other keys, and a failure keeps a schedule from pruning, so failing is opt-in.
-  if (flags.strict === true && damage.length > 0)
-    throw new BackupError(
-      `the backup ${manifest.id} holds ${plural(damage.length, "damaged key")}`,
-      "Run `kvorum verify --repair`, and take another.",
-    );
-  const verdict = damage.length === 0 ? "all equal" : `${damage.length} of them damaged`;
-  return `test restore of ${manifest.id}: ${plural(keys, "key")}, ${verdict}`;
+  const keys = await rehearse(repository, manifest, session);
+  return `test restore of ${manifest.id}: ${plural(keys, "key")}, all equal`;
 }
 
 /** Continues past damaged or pruned backups. Returns the failure to exit with, if any. */
@@ -392,9 +389,7 @@ const verify = (source: string, flags: Flags, context: CliContext, session: Sess
     if (failure !== null) throw failure;
     if (test !== true) return;
     const { point, pin } = await choosePinned(repository, () => choosePoint(repository, [], at));
-    const tested = withPoint(repository, point, session, (...backup) =>
-      testRestore(...backup, flags, session),
-    );
+    const tested = withPoint(repository, point, session, (...backup) => testRestore(...backup, session));
     session.say(await tested.finally(() => pin.remove()));
   });
 

@@ -157,16 +157,16 @@ export async function withSource(
   flags: KeyFlag,
   context: CliContext,
   session: Session,
-  use: (repository: Repository) => Promise<void>,
+  use: (repository: Repository, isStream: boolean) => Promise<void>,
 ): Promise<void> {
   const key = keyOf(flags, context);
   const input = await streamOf(source, context, session);
-  if (input === null) return use(await existingRepository(source, key, context, session));
+  if (input === null) return use(await existingRepository(source, key, context, session), false);
   return Repository.temporary(async (repository) => {
     const name = source === "-" ? "standard input" : source;
     await unpackStream(addAbortSignal(session.signal, input), name, repository).finally(() =>
       input.destroy(),
     );
-    await use(repository);
+    await use(repository, true);
   }, key);
 }

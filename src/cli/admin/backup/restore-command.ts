@@ -4,12 +4,14 @@ import { plural } from "../../../core/text/plural.ts";
 import { formatDuration, parseNumber } from "../../../core/text/quantities.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
+import { describeDamage } from "../../../server/backup/damaged-keys.ts";
 import { RestoreStopped } from "../../../server/backup/errors.ts";
 import { floorOf, leastTokenOf } from "../../../server/backup/fencing.ts";
 import { withPoint } from "../../../server/backup/point.ts";
 import { checkComplete, halfRestoredNote, incompleteNote } from "../../../server/backup/replacing.ts";
 import { countOf, sha256, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
+import { recordedSkips, recordSkip } from "../../../server/backup/repository/skips.ts";
 import { Restore, type Restored, type Transfer } from "../../../server/backup/restore.ts";
 import type { PendingWork } from "../../../server/backup/schedules.ts";
 import type { CliContext } from "../../shared/context.ts";
@@ -68,7 +70,7 @@ export function defineRestore(restore: Command, context: CliContext): void {
       ['kvorum restore backups --keyspace carts --replace --at "2h ago"', "roll a keyspace back"],
       ["kvorum restore backups --object accounts:ada --replace", "roll one object back"],
       ["kvorum restore backups --match '*:acme/*' --replace", "roll one tenant back"],
-      ["kvorum restore - < carts.kvorum", "from a stream"],
+      ["kvorum restore - --tokens-above 0 < carts.kvorum", "from a stream, into another cluster"],
       ["kvorum restore s3://bucket/shop --key-file backup.key", "from S3, encrypted"],
     ],
     `--keyspace, --match, --prefix and --object may be repeated.\nOnly --replace changes keys that exist. After an interruption, the same command continues.\n${S3_HELP}`,
@@ -93,14 +95,21 @@ function tokenOf(text: string): number {
   throw usage(`--tokens-above: "${text}" is not a fencing token`, "Give a whole number below 2^53.");
 }
 
-const OF_REPLACEMENT =
-  "the newest backup is of a cluster that has replaced another one without getting its data";
+/** `ends`: the last moments of the earlier clusters. */
+const ofReplacement = (ends: readonly number[], newest: string): CliError =>
+  new CliError(
+    "the newest backup is of a cluster that has replaced another one without getting its data; nothing was restored",
+    `For the earlier cluster's data, add ${ends.map((time) => `--at ${timeText(time)}`).join(", or for the one before it, ")} ` +
+      `(for the replacement's, --at ${newest}).`,
+  );
 
-const adviceFor = (ends: readonly number[]): string =>
-  `For the earlier cluster's data, add ${ends.map((time) => `--at ${timeText(time)}`).join(", or for the one before it, ")}`;
-
-const onlyOfReplacement = (ends: readonly number[]): CliError =>
-  new CliError(`no key was restored: ${OF_REPLACEMENT}`, adviceFor(ends));
+const tokensUnknown = (isStream: boolean): CliError =>
+  new CliError(
+    `${isStream ? "a stream" : "a place that cannot be written"} keeps no record of restores, so it is not known ` +
+      "which fencing tokens were issued since the backup; nothing was restored",
+    "Add --tokens-above with the highest token that your other systems have seen. " +
+      "--tokens-above 0 will do if they check none, or if no other cluster was restored from these backups.",
+  );
 
 /** Releases up to 1.1.0 did not record the moment of a restore. The newest one might mix two in the same keys. */
 function checkOwned(closed: readonly ClosedKeys[], transfers: readonly Transfer[]): void {
@@ -117,7 +126,7 @@ function checkOwned(closed: readonly ClosedKeys[], transfers: readonly Transfer[
 
 const run = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
   session.withCluster((cluster) =>
-    withSource(source, flags, context, session, async (repository) => {
+    withSource(source, flags, context, session, async (repository, isStream) => {
       const { keyspace, prefix, as, at, object, match, replace } = flags;
       const tokens = flags.tokensAbove?.flatMap((each) => each.trim().split(/\s+/)).map(tokenOf) ?? [];
       const target = await withRetries(session, () => cluster.id());
@@ -158,8 +167,10 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           );
 
         const isWhole = (keyspace ?? prefix ?? match ?? as) === undefined;
-        const lost =
-          at === undefined ? await endsOfEarlierClusters(repository, point.manifest, keyspace ?? []) : [];
+        if (at === undefined && unfinished === null) {
+          const ends = await endsOfEarlierClusters(repository, point.manifest, keyspace ?? []);
+          if (ends.length > 0) throw ofReplacement(ends, backup.time);
+        }
         const kept = await (await repository.outlines(point.manifest, point.time)).at(point.time, isNeeded);
         const chosen = chosenOf(
           [...kept.values()].flatMap((each) => each?.spec.name ?? []),
@@ -168,15 +179,11 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
         const only = isWhole ? undefined : [...chosen.keys()];
         await withPoint(repository, { ...point, only }, session, async (chunks, manifest) => {
           const transfers = transfersOf(manifest, flags);
-          if (lost.length > 0) {
-            if (transfers.every(({ saved }) => saved.keys === 0)) throw onlyOfReplacement(lost);
-            session.warn(`note: ${OF_REPLACEMENT}. ${adviceFor(lost)}`);
-          }
           if (at === undefined && !replace) checkOwned(closed, transfers);
           const isSource = manifest.cluster === target;
           // A shard that the object has never left counts on by itself.
-          const skips = object === undefined || as !== undefined || !isSource;
-          const known = skips
+          const mustSkip = object === undefined || as !== undefined || !isSource;
+          const known = mustSkip
             ? { counts: [countOf(point.manifest), ...(await repository.counts())], moment: countOf(manifest) }
             : { counts: [] };
           const history = await withRetries(session, () =>
@@ -186,6 +193,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           const original = isSource && as !== undefined ? history.floor : 0;
           const fencing = {
             ...known,
+            skips: await recordedSkips(repository.storage),
             tokens,
             isSource,
             lastBackup,
@@ -216,6 +224,8 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           const mayLackKeys = (isSource || !isWhole) && (prefix ?? match ?? object) === undefined;
           if (!replace && unfinished === null && at === undefined && mayLackKeys)
             checkComplete(manifest, incompleteNote, exactly);
+          const canRecord = !isStream && pin.isHeld;
+          if (!isSource && !canRecord && tokens.length === 0) throw tokensUnknown(isStream);
           const { keyspaces: names, pendingWork, countingTables } = restore;
           const forecast = pendingWork.length > 0 && { pendingWork };
           if (forecast)
@@ -234,17 +244,22 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
               { wouldRestore: names, ...forecast },
               `would ${replace ? "replace" : "restore"} ${selected === undefined ? "" : `${selected} in `}${names.join(", ")}; nothing was written`,
             );
+          // Any later restore outruns the source's own skip, unless the operator has raised it.
+          if (canRecord && (!isSource || tokens.length > 0))
+            await recordSkip(repository.storage, { time: fencing.now, commandNumber: floor });
           await restore.close();
           isUnfinished = true;
           const result = await runResumably(restore, repository, point, replace === true);
           isUnfinished = false;
-          if (
-            lost.length > 0 &&
-            unfinished === null &&
-            result.keyspaces.every(({ restored }) => restored === 0)
-          )
-            throw onlyOfReplacement(lost);
-          if (!isSource && lastBackup > 0)
+          const { onlyUsers } = history;
+          const leftOut = manifest.users.flatMap(({ name }) =>
+            onlyUsers?.includes(name) === false ? name : [],
+          );
+          if (plan.users && leftOut.length > 0)
+            result.notes.push(
+              `users left out, since they may have been deleted here: ${leftOut.join(", ")} (kvorum user add)`,
+            );
+          if (!isSource && (lastBackup > 0 || !canRecord))
             result.notes.push(
               "take a new backup of this cluster, to record how far its fencing tokens have skipped",
             );
@@ -258,6 +273,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           }
           report({ ...result, ...forecast }, textOf(result));
           if (restore.busyObjects.size > 0) throw stillDeleted([...restore.busyObjects], backup.time);
+          if (restore.damagedKeys.size > 0) throw stillDamaged(restore.damagedKeys);
         });
       } catch (error) {
         if (error instanceof CliError || !(await repository.isRemoved(point.manifest.id))) throw error;
@@ -330,6 +346,13 @@ const stillDeleted = (objects: readonly string[], time: string): CliError =>
       `${objects.slice(0, MAX_NAMED_OBJECTS).join(", ")}${objects.length > MAX_NAMED_OBJECTS ? ", …" : ""}`,
     `Once that work is done or discarded (kvorum object waiting), repeat the command with --merge --at ${time}. ` +
       "--object with --replace gives the work up.",
+  );
+
+const stillDamaged = (keys: ReadonlySet<string>): CliError =>
+  new CliError(
+    `the restore has ended, but the backup holds ${describeDamage(keys)}`,
+    "All other keys are restored. Run `kvorum verify --repair`, or delete these and restore them with " +
+      "--prefix, --merge and an earlier --at.",
   );
 
 const textOf = ({ keyspaces, users, notes }: Restored): string =>

@@ -1,6 +1,6 @@
 /**
  * Takes periodic backups until a signal arrives. If the first one fails, so does the command: it is probably
- * misconfigured, and must not look healthy.
+ * misconfigured, and must not look healthy. A failed test is no sign of that, and the other keys still need backups.
  */
 import { sleepUnlessAborted, within } from "../../../io/world/retry.ts";
 import type { BackupEndpoint, Cut } from "../../../server/backup/endpoint.ts";
@@ -9,6 +9,7 @@ import {
   CredentialsRefused,
   Interruption,
   isUnavailable,
+  TestFailed,
   unlessUnavailable,
 } from "../../../server/backup/errors.ts";
 import { ChangeFollower } from "../../../server/backup/follower.ts";
@@ -26,6 +27,9 @@ const TROUBLE_MS = 5000;
 /** Makes known a failure that does not end the command. */
 type OnFailure = (error: unknown) => Promise<void>;
 
+const endsSchedule = (error: unknown, isFirst: boolean): boolean =>
+  error instanceof CredentialsRefused || (isFirst && !(error instanceof TestFailed));
+
 export async function repeat(
   period: number,
   session: Session,
@@ -40,7 +44,7 @@ export async function repeat(
       await once();
     } catch (error) {
       if (signal.aborted) return;
-      if (isFirst || error instanceof CredentialsRefused) throw error;
+      if (endsSchedule(error, isFirst)) throw error;
       await onFailure(error);
     }
     isFirst = false;
@@ -104,7 +108,7 @@ export async function follow(following: Following, session: Session): Promise<vo
         await following.finish(manifest);
       } catch (error) {
         if (signal.aborted) return;
-        if (earlier === undefined || error instanceof CredentialsRefused) throw error;
+        if (endsSchedule(error, earlier === undefined)) throw error;
         // Without the lock, no later attempt can succeed.
         await unlessUnavailable(following.repository.confirmLock());
         await following.onFailure(error);

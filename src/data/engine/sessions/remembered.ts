@@ -39,7 +39,7 @@ const MAX_DUE = 200;
 /** Spaces of data/RECORDS.md. */
 const SESSIONS_BY_EXPIRY = "i";
 export const KEYS = "d";
-const KEYS_BY_EXPIRY = "j";
+export const KEYS_BY_EXPIRY = "j";
 
 const EXPIRED = failureReply("session-expired");
 const ACKNOWLEDGED = failureReply("acknowledged");

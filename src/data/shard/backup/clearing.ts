@@ -1,6 +1,7 @@
 /** Shard commands by which a restore removes the keys that it replaces (src/server/backup/SPEC.md). */
 import { TYPES } from "../../../api/types/table.ts";
-import { binaryString } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { readU64 } from "../../../core/encoding/big-endian.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { Offers } from "../../commands/pops/offers.ts";
 import { keyArg } from "../../engine/arguments/arguments.ts";
@@ -8,8 +9,10 @@ import type { CommandSpec } from "../../engine/contract.ts";
 import { noKeys, writeCommand } from "../../engine/define.ts";
 import { headerType, headerVersion } from "../../engine/records/header.ts";
 import { clearFoundKey, findKeyToWrite } from "../../engine/keys/keys.ts";
+import { forgetRemembered, KEYS_BY_EXPIRY } from "../../engine/sessions/remembered.ts";
+import { FIXED_DEADLINE } from "../../engine/state/rewinds.ts";
 import { WHOLE_SHARD } from "../../engine/transactions/holds.ts";
-import { inPieces } from "../../engine/work.ts";
+import { inPieces, PIECE } from "../../engine/work.ts";
 import { numberArg } from "../ranges/define.ts";
 import { selectorOf } from "./selection.ts";
 
@@ -64,6 +67,29 @@ export const clearingCommands: readonly CommandSpec[] = [
         ({ claim }) => claim === WHOLE_SHARD || [...claim.reads, ...claim.writes].some(selects),
       );
       return Number(isHeld || new Offers(records).all().some(({ key }) => selects(binaryString(key))));
+    },
+  }),
+  /**
+   * `time from` forgets the idempotency keys of writes since the time, in one page of their index. A key that has come
+   * from another shard has no time, and is forgotten too. Answers where the next page begins, or null.
+   */
+  writeCommand({
+    id: 727,
+    name: ".restore-forget",
+    cost: { work: "page", written: "arguments", reply: "small" },
+    arity: 3,
+    keys: noKeys,
+    frees: true,
+    lasting: true,
+    housekeeping: true,
+    peerVersion: SINCE.undoneWrites,
+    ranges: (_records, args) => [{ space: KEYS_BY_EXPIRY, from: keyArg(args, 1), limit: PIECE }],
+    run(records, args, { shard, loaded: [page] }) {
+      const { entries, more } = page!;
+      for (const { id, value: origin } of entries)
+        if (origin.length <= FIXED_DEADLINE.length || readU64(origin, 0) >= numberArg(args, 0))
+          forgetRemembered(records, shard, KEYS_BY_EXPIRY, id);
+      return more ? binaryBytes(`${entries.at(-1)!.id}\0`) : null;
     },
   }),
 ];

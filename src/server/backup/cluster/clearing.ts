@@ -3,11 +3,13 @@ import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { METHODS_KEY, PULSES_KEY } from "../../../api/objects/served.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { isMerging, promisesOf } from "../../../core/replication/replications.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { headerVersion } from "../../../data/engine/records/header.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import type { Trimmed } from "../../../data/merging/clearing.ts";
 import type { Position } from "../../../data/shard/backup/commands.ts";
 import type { KvorumNode } from "../../../node/api.ts";
+import { clusterVersion } from "../../../node/catalog/state.ts";
 import { inParallel } from "../attempts.ts";
 import type { Cleared, Selection } from "../endpoint.ts";
 import { Interruption } from "../errors.ts";
@@ -28,6 +30,20 @@ export async function converge(node: KvorumNode, { replication, shardList }: Key
     );
     if (lagging.length > 0)
       throw new Interruption(`${titleOf(shard)} needs all its replicas, and waits for ${lagging.join(", ")}`);
+  });
+}
+
+/** Otherwise restored work that repeats such a write under the same idempotency key would be skipped. */
+export async function forgetWritesSince(
+  node: KvorumNode,
+  keyspace: KeyspaceInfo,
+  time: number,
+): Promise<void> {
+  if (!promisesOf(keyspace.replication).ordered) return;
+  if (clusterVersion(accessOf(node).catalog) < SINCE.undoneWrites) return;
+  await inParallel(keyspace.shardList, SHARDS_AT_ONCE, async (shard) => {
+    for (let from: Uint8Array | null = EMPTY; from !== null;)
+      from = await ask<Uint8Array | null>(node, shard, ".restore-forget", String(time), from);
   });
 }
 

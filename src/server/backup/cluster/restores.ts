@@ -24,7 +24,7 @@ import { localityOf, maxReplicas, whyPinUnmet, withLocality } from "../../../nod
 import { floorAboveKeyspace } from "../../../node/catalog/numbers.ts";
 import { covers, isRunning, overlaps, RUN_TOKEN } from "../../../node/catalog/restoring.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE, storingNodes } from "../../../node/catalog/state.ts";
-import { isAdministrator } from "../../../node/catalog/users.ts";
+import { isAdministrator, mayHaveDeletedUsers } from "../../../node/catalog/users.ts";
 import { type MeasuredDisk, shareOf } from "../../../node/catalog/planner/fit.ts";
 import { inParallel } from "../attempts.ts";
 import { decodeChunk, type EncodedPiece, splitChunk } from "../chunks.ts";
@@ -48,7 +48,7 @@ import { checkKeyLength } from "../replacing.ts";
 import { type Spec, specSchema, type Users } from "../repository/manifest.ts";
 import { isOfDeletedObject, servedObjectOf } from "../schedules.ts";
 import { keyPrefixOf } from "../selection.ts";
-import { ClearingPass, converge } from "./clearing.ts";
+import { ClearingPass, converge, forgetWritesSince } from "./clearing.ts";
 import { Directories } from "./directories.ts";
 import { searchKeys } from "./search.ts";
 import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
@@ -135,6 +135,7 @@ export class Restores implements RestoreEndpoint {
     return {
       lastBackup: times.length === 0 ? null : Math.max(...times),
       floor: floorAboveKeyspace(catalog, name),
+      ...(mayHaveDeletedUsers(catalog) && { onlyUsers: catalog.users.map((user) => user.name) }),
     };
   }
 
@@ -250,9 +251,14 @@ export class Restores implements RestoreEndpoint {
   async clear(selection: Selection): Promise<Cleared> {
     await currentKeyspaces(this.#node);
     const { restoring = [] } = accessOf(this.#node).catalog;
-    if (!restoring.some((closed) => closed.isClearing === true && covers(closed, selection)))
-      throw new RestoreStopped();
-    return new ClearingPass(this.#node, this.#keyspace(selection.keyspace), selection).run();
+    const closure = restoring.find((closed) => closed.isClearing === true && covers(closed, selection));
+    if (closure === undefined) throw new RestoreStopped();
+    const keyspace = this.#keyspace(selection.keyspace);
+    const cleared = await new ClearingPass(this.#node, keyspace, selection).run();
+    // An idempotency key does not tell which keys its write has changed, so it stays unless all are replaced.
+    if (cleared.isDone && selection.prefix === "" && selection.match === undefined)
+      await forgetWritesSince(this.#node, keyspace, closure.replacedWith!);
+    return cleared;
   }
 
   async alarms({ keyspace, hints }: Alarms): Promise<void> {
@@ -401,6 +407,7 @@ export class Restores implements RestoreEndpoint {
 
   async users(users: Users): Promise<string[]> {
     await currentKeyspaces(this.#node);
+    if (mayHaveDeletedUsers(accessOf(this.#node).catalog)) return [];
     const known = new Set(this.#node.users().map(({ name }) => name));
     // A cluster accepts no other user until it has an administrator.
     const missing = users

@@ -1,6 +1,7 @@
 /**
  * The backups in one storage: `manifests/ID.json`, the shared `chunks/ab/SHA256.gz`, and `changes/ID.log` with
- * the files beside it. With a key, all three are encrypted, and chunks are `chunks/ab/HMAC.enc`.
+ * the files beside it. With a key, all three are encrypted, and chunks are `chunks/ab/HMAC.enc`. An empty file
+ * `ID.failed` marks a backup that has failed its test.
  */
 import { randomUUID } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -54,6 +55,7 @@ const CHUNK_FILE = /^chunks\/[0-9a-f]{2}\/[0-9a-f]{64}\.(gz|enc)/;
 const CHANGES_FILE = /^changes\/(\d{8}T\d{9}Z-\w+)\.(?:log|outlines|copy-\d+)$/;
 
 const manifestFile = (id: string): string => `manifests/${id}.json`;
+const failedFile = (id: string): string => `${id}.failed`;
 const changesFile = (id: string, file: string): string => `changes/${id}.${file}`;
 
 export class Repository implements Sink {
@@ -313,6 +315,12 @@ export class Repository implements Sink {
     await storage.sync([manifestFile(manifest.id)]);
   }
 
+  /** From now on the backup takes no older one's place in `prune`. */
+  async markFailed(id: string): Promise<void> {
+    await this.storage.touch(failedFile(id));
+    await this.storage.sync([failedFile(id)]);
+  }
+
   /**
    * Removes old backups and returns their ids. The newest are kept per series (one cluster and set of
    * keyspaces), so that backups of an empty replacement do not displace those of the lost cluster. Also keeps
@@ -331,14 +339,17 @@ export class Repository implements Sink {
       needed.add(manifest.id);
       for (const hash of chunksOf(manifest)) needed.add(this.#chunkFile(hash));
     };
+    const failed = new Set((await this.storage.entries("", /\.failed$/)).map(({ name }) => name));
     const old: string[] = [];
     for (const id of (await this.idsInSureOrder()).reverse()) {
       const manifest = await this.manifest(id);
       const names = manifest.whole ? [] : manifest.keyspaces.map(({ spec }) => spec.name).sort();
       const series = [manifest.cluster, ...names].join(" ");
-      counts.set(series, (counts.get(series) ?? 0) + 1);
-      if (counts.get(series)! > keep && reach.get(series)! <= since) old.push(id);
+      const newer = counts.get(series) ?? 0;
+      if (newer >= keep && reach.get(series)! <= since) old.push(id);
       else need(manifest);
+      if (failed.has(failedFile(id))) continue;
+      counts.set(series, newer + 1);
       reach.set(series, manifest.time);
     }
     await this.confirmLock();
@@ -353,6 +364,7 @@ export class Repository implements Sink {
       }
     }
     await this.storage.sync(old.map(manifestFile));
+    for (const file of removed.map(failedFile)) if (failed.has(file)) await this.storage.remove(file);
     await this.#sweep("changes", (name) => {
       const id = CHANGES_FILE.exec(fileOfPiece(name))?.[1];
       return id !== undefined && !needed.has(id);

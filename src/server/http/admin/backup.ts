@@ -283,7 +283,8 @@ export const BACKUP_ROUTES: readonly Route[] = [
     run: ({ restores }, _nothing, chunk) => restores.code(chunk),
   }),
   post("restore/finish", {
-    summary: "Add the users that are absent, and then open the keys; answers the users' names",
+    summary:
+      "Add the users that are absent unless one was ever deleted, and then open the keys; answers the users' names",
     input: finishSchema,
     answer: z.array(z.string()),
     async run({ restores, audit, letFinish }, finish) {
@@ -295,7 +296,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
     },
   }),
   post("restore/users", {
-    summary: "Add the users that are absent; answers their names",
+    summary: "Add the users that are absent unless one was ever deleted; answers their names",
     input: usersSchema,
     answer: z.array(z.string()),
     async run({ restores, audit, letFinish }, users) {
