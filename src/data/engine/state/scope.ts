@@ -156,7 +156,7 @@ export function decodeScope(bytes: Uint8Array, routingKey: Uint8Array): Scope {
 function scopeOf(text: string): Scope {
   const [line, facts = "", patterns] = text.split("\n");
   const words = line!.split(":");
-  const [flags, ...damaged] = words[4]!.split(",");
+  const [flags, ...damaged] = (words[4] ?? "").split(",");
   return {
     keyspace: words[0]!,
     shard: Number(words[1]),
