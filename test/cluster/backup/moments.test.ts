@@ -104,7 +104,7 @@ test("each restore point of --follow equals a backup taken then, even after a ke
     );
     expect(contentOf(replayed)).toEqual(contentOf(await plain.manifest(id)));
   }
-  expect(await cli(lines[1]!.replace("14:03:19", moments[0]!.at))).toContain("carts: 1 key restored");
+  expect(await cli(lines[1]!.replace("14:03:19Z", moments[0]!.at))).toContain("carts: 1 key restored");
   expect(await redis.get("carts:eu:1")).toBe("a");
   expect(await cli("backup verify backups-f")).toContain("sound");
   await cli("backup backups-f --keep 1");
