@@ -68,8 +68,12 @@ function tellStillNeeded(story: Story): readonly string[] {
   const answers = Array.from({ length: KEYS }, (_, i) =>
     story.do("n2", `get users:${i}`, { consistency: "stale" }),
   );
+  const isClosed = (answer: unknown): boolean => String(answer).startsWith("DAMAGED");
+  if (answers.filter(isClosed).length > 1) return ["more keys are closed than the one that n2 lacks"];
   return answers.flatMap((answer, i) =>
-    answer === `${i}` ? [] : [`n2 is known to be wrong, and answers ${String(answer)} for key ${i}`],
+    answer === `${i}` || isClosed(answer)
+      ? []
+      : [`n2 is known to be wrong, and answers ${String(answer)} for key ${i}`],
   );
 }
 
