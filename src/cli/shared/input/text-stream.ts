@@ -1,6 +1,6 @@
 /** Streams UTF-8 text of any length from a file or a pipe, optionally gzipped. */
 import { createReadStream } from "node:fs";
-import { Readable } from "node:stream";
+import { pipeline, type Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { decodePieces } from "../../../core/text/text.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
@@ -23,8 +23,9 @@ export async function* unpacked(source: AsyncIterable<Buffer>): AsyncGenerator<B
     yield first;
     yield* rest;
   })();
+  // Every error reaches the reader of the last stream. With `compose`, that of a cut input would be uncaught.
   yield* first[0] === 0x1f && first[1] === 0x8b
-    ? unpacked(Readable.from(whole).compose(createGunzip()))
+    ? unpacked(pipeline(whole, createGunzip(), () => undefined))
     : whole;
 }
 
