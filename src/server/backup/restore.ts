@@ -19,7 +19,7 @@ import { covers, isIncomplete, overlaps, ownersOf, RUN_TOKEN } from "../../node/
 import { type ClosedKeys, DEFAULT_KEYSPACE, type RestoreRun } from "../../node/catalog/state.ts";
 import { inParallel, withRetries, type Supervision } from "./attempts.ts";
 import { decodeChunk, encodeChunk } from "./chunks.ts";
-import { damageFinder } from "./damaged-keys.ts";
+import { damageFinder, describeDamage } from "./damaged-keys.ts";
 import {
   type Alarms,
   type Destination,
@@ -186,7 +186,7 @@ export class Restore {
   readonly #settled = new Set<string>();
   #bytesDone = 0;
   #isFinishing = false;
-  readonly #emptyCollections = new Set<string>();
+  readonly emptyCollections = new Set<string>();
   /** The keys that contradict themselves in the backup. Empty collections are left out, and the others restored. */
   readonly damagedKeys = new Set<string>();
   readonly #limitNotes: string[] = [];
@@ -642,8 +642,10 @@ export class Restore {
             " until `kvorum keyspace take-over`",
         );
     }
-    for (const key of this.#emptyCollections)
+    for (const key of this.emptyCollections)
       notes.push(`${textOfKey(key)} was left out: it is a damaged collection without elements`);
+    if (this.damagedKeys.size > 0)
+      notes.push(`the backup holds ${describeDamage(this.damagedKeys)}. Run \`kvorum verify --repair\``);
     for (const hash of code ? manifest.code : [])
       notes.push(
         ...(await this.#withRetries(async () => this.#endpoint.code(await this.#repository.get(hash)))),
@@ -680,7 +682,7 @@ export class Restore {
         (piece) => isWanted(piece.key) && !(this.#replaces && isLock(piece)),
       );
       for (const { key } of wanted.filter(isEmptyCollection)) {
-        this.#emptyCollections.add(key);
+        this.emptyCollections.add(key);
         this.damagedKeys.add(key);
       }
       const pieces = wanted.filter((piece) => !isEmptyCollection(piece));

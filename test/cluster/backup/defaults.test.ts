@@ -67,7 +67,9 @@ test("where no record can be kept, a restore into another cluster asks for the h
   await expect(target.cli("restore backups-asked")).rejects.toThrow("cannot be written");
   expect(await target.send("get a")).toBe(null);
   expect(await source.cli("restore backups-asked --merge")).toContain("1 already there");
-  expect(await target.cli("restore backups-asked --tokens-above 0")).toContain("1 key restored");
+  expect(await target.cli("restore backups-asked --tokens-above 0")).toContain(
+    "note: the backup holds 1 damaged key",
+  );
 });
 
 test("a restore adds users until the cluster has deleted one", async () => {
@@ -131,13 +133,13 @@ test.each(["--every 1s", "--follow --every 1s"])(
   },
 );
 
-test("damage fails a test and a restore, and the intact backup survives pruning", async () => {
+test("damage fails a test, a restore names it, and the intact backup survives pruning", async () => {
   const { cli } = await start();
   await cli("backup backups-damaged");
   findDamage();
   await expect(cli("backup backups-damaged --test --keep 1")).rejects.toThrow("holds 1 damaged key");
   expect(await cli("backup prune backups-damaged --keep 1")).toContain("removed 0 backups");
-  await expect(cli("restore backups-damaged")).rejects.toThrow("has ended, but the backup holds 1 damaged");
+  expect(await cli("restore backups-damaged")).toContain("note: the backup holds 1 damaged key");
 });
 
 test.skipIf(process.platform === "win32")("a stream that is redirected to a file is private", async () => {

@@ -273,7 +273,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           }
           report({ ...result, ...forecast }, textOf(result));
           if (restore.busyObjects.size > 0) throw stillDeleted([...restore.busyObjects], backup.time);
-          if (restore.damagedKeys.size > 0) throw stillDamaged(restore.damagedKeys);
+          if (restore.emptyCollections.size > 0) throw leftOut(restore.emptyCollections);
         });
       } catch (error) {
         if (error instanceof CliError || !(await repository.isRemoved(point.manifest.id))) throw error;
@@ -348,11 +348,10 @@ const stillDeleted = (objects: readonly string[], time: string): CliError =>
       "--object with --replace gives the work up.",
   );
 
-const stillDamaged = (keys: ReadonlySet<string>): CliError =>
+const leftOut = (keys: ReadonlySet<string>): CliError =>
   new CliError(
-    `the restore has ended, but the backup holds ${describeDamage(keys)}`,
-    "All other keys are restored. Run `kvorum verify --repair`, or delete these and restore them with " +
-      "--prefix, --merge and an earlier --at.",
+    `the restore has ended, but has left out ${describeDamage(keys)}`,
+    "All other keys are restored. Restore these with --prefix, --merge and an earlier --at.",
   );
 
 const textOf = ({ keyspaces, users, notes }: Restored): string =>
