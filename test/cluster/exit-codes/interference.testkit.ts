@@ -80,12 +80,13 @@ function httpProxy(port: number, judge: Judge): Server {
       return;
     }
     const forwarded = request({ host: HOST, port, method, path, headers, agent: false }, (answer) => {
-      buffer(answer).then((body) => {
+      const passOn = (body: Buffer): void => {
         outgoing.writeHead(answer.statusCode!, answer.headers);
         if (harm === undefined) outgoing.end(body);
         else if (body.length === 0) hangUp();
         else outgoing.write(body.subarray(0, body.length >> 1), hangUp);
-      }, hangUp);
+      };
+      buffer(answer).then(passOn, hangUp);
     });
     incoming.pipe(forwarded.on("error", hangUp));
   });

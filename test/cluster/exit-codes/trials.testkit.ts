@@ -1,4 +1,5 @@
 /** Runs rows under each fault. */
+import { equal, notEqual } from "node:assert/strict";
 import { mkdirSync, readFileSync, truncateSync } from "node:fs";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -27,7 +28,7 @@ export function testRows(rows: readonly Row[]): void {
 
   describe("exit code 0 means a whole result", () => {
     test.each(titled(rows))("after a refusal, or with input cut short: %s", async (_, row) => {
-      const { trial, requests } = await attempt(stage, row, { type: "none" });
+      const { trial, requests } = await check(stage, row, { type: "none" });
       const faults = faultsOf(row, trial, requests.length);
       const isRefused = requests.length > 0 || trial.writes !== undefined;
       const isCut = requests.length > 0 || (trial.stdin ?? trial.reads) !== undefined;
@@ -37,7 +38,7 @@ export function testRows(rows: readonly Row[]): void {
           cut: row.spared?.cut !== undefined,
         },
       );
-      for (const fault of faults) await attempt(stage, row, fault);
+      for (const fault of faults) await check(stage, row, fault);
     });
 
     describe("with a node missing", () => {
@@ -45,7 +46,7 @@ export function testRows(rows: readonly Row[]): void {
       test.each(titled(rows.filter(({ spared }) => spared?.missingNode === undefined)))(
         "%s",
         async (_, row) => {
-          await attempt(stage, row, { type: "missing node" });
+          await check(stage, row, { type: "missing node" });
         },
       );
     });
@@ -69,11 +70,11 @@ function faultsOf(row: Row, { stdin, reads, writes }: Trial, requests: number): 
 
 let trials = 0;
 
-async function attempt(stage: Stage, row: Row, fault: Fault) {
+async function check(stage: Stage, row: Row, fault: Fault) {
   const name = `t${++trials}x`;
   try {
     const trial = await row.prepare(stage, name);
-    if (fault.type === "none") expect(await trial.isWhole(), "whole beforehand").toBe(row.idle !== undefined);
+    if (fault.type === "none") equal(await trial.isWhole(), row.idle !== undefined, "whole beforehand");
     if (fault.type === "unwritable file") mkdirSync(trial.writes!, { recursive: true });
     if (fault.type === "early end" && trial.reads !== undefined)
       truncateSync(trial.reads, ENDS[fault.at](readFileSync(trial.reads)));
@@ -89,18 +90,10 @@ async function attempt(stage: Stage, row: Row, fault: Fault) {
     );
     const harmed = fault.type === "request" ? requests[fault.after] : undefined;
     const story = `kvorum ${line} with ${JSON.stringify({ ...fault, harmed })} printed:\n${result.text}\n`;
-    if (process.env["DBG"])
-      console.log(
-        Math.round(performance.now()),
-        result.code,
-        requests.length,
-        story.slice(0, 330).replaceAll("\n", " "),
-      );
     // Otherwise a command that always fails would pass.
-    if (fault.type === "none") expect(result.code, story).toBe(0);
-    if (row.idle !== undefined && harmed !== undefined) expect(result.code, story).not.toBe(0);
-    if (result.code === 0)
-      expect(await trial.isWhole(), `exit code 0 without a whole result: ${story}`).toBe(true);
+    if (fault.type === "none") equal(result.code, 0, story);
+    if (row.idle !== undefined && harmed !== undefined) notEqual(result.code, 0, story);
+    if (result.code === 0) equal(await trial.isWhole(), true, `exit code 0 without a whole result: ${story}`);
     return { trial, requests };
   } finally {
     await stage.endTrial();

@@ -273,7 +273,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           }
           report({ ...result, ...forecast }, textOf(result));
           if (restore.busyObjects.size > 0) throw stillDeleted([...restore.busyObjects], backup.time);
-          if (restore.emptyCollections.size > 0) throw leftOut(restore.emptyCollections);
+          if (restore.emptyCollections.size > 0) throw lacksDamaged(restore.emptyCollections);
         });
       } catch (error) {
         if (error instanceof CliError || !(await repository.isRemoved(point.manifest.id))) throw error;
@@ -348,7 +348,7 @@ const stillDeleted = (objects: readonly string[], time: string): CliError =>
       "--object with --replace gives the work up.",
   );
 
-const leftOut = (keys: ReadonlySet<string>): CliError =>
+const lacksDamaged = (keys: ReadonlySet<string>): CliError =>
   new CliError(
     `the restore has ended, but has left out ${describeDamage(keys)}`,
     "All other keys are restored. Restore these with --prefix, --merge and an earlier --at.",
