@@ -10,6 +10,7 @@ import { PIECE } from "../../../src/data/engine/work.ts";
 import { firstSerialOf } from "../../../src/data/types/directory/serials.ts";
 import { Restore } from "../../../src/server/backup/restore.ts";
 import { Folder } from "../../../src/server/backup/storage/folder.ts";
+import { missing } from "../../requirements.ts";
 import { MAIN } from "../../runner/bundle.ts";
 import { root, start, useRoot, wordsOf } from "./manual.testkit.ts";
 
@@ -142,12 +143,15 @@ test("damage fails a test, a restore names it, and the intact backup survives pr
   expect(await cli("restore backups-damaged")).toContain("note: the backup holds 1 damaged key");
 });
 
-test.skipIf(process.platform === "win32")("a stream that is redirected to a file is private", async () => {
-  const { env } = await start();
-  const file = join(root, "private.kvorum");
-  const script = 'umask 022; "$0" "$1" backup - > "$2"';
-  await promisify(execFile)("sh", ["-c", script, process.execPath, MAIN, file], {
-    env: { ...process.env, ...env },
-  });
-  expect(statSync(file).mode & 0o777).toBe(0o600);
-});
+test.skipIf(missing("a POSIX shell", process.platform === "win32"))(
+  "a stream that is redirected to a file is private",
+  async () => {
+    const { env } = await start();
+    const file = join(root, "private.kvorum");
+    const script = 'umask 022; "$0" "$1" backup - > "$2"';
+    await promisify(execFile)("sh", ["-c", script, process.execPath, MAIN, file], {
+      env: { ...process.env, ...env },
+    });
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+  },
+);

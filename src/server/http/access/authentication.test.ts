@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { connect } from "node:net";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { EMPTY_CATALOG } from "../../../node/catalog/state.ts";
 import type { ReplicaStatus } from "../../../api/status.ts";
 import type { Grant } from "../../../api/users.ts";
 import { groupId, nodeId } from "../../../core/ids.ts";
@@ -118,7 +119,7 @@ describe("a change that ends the caller's own access", () => {
 
   test("is answered: a restore of users into an open cluster", async () => {
     const confirmCatalog = (done: (isCurrent: boolean) => void): void => done(true);
-    Object.assign(node, { backup: { confirmCatalog } });
+    Object.assign(node, { backup: { confirmCatalog, catalog: EMPTY_CATALOG } });
     const users = await Promise.all(["root", "ada"].map((name) => makeUser(passwords, name, SECRET, ADMIN)));
     expect(await ask("POST", "/v1/restore/users", undefined, users)).toMatchObject({
       text: '["root","ada"]',
