@@ -38,27 +38,12 @@ const cores = Math.min(8, availableParallelism());
 /** Only a test that hangs ends here. */
 const TEST_LIMIT_MS = extent({ gate: 180_000, release: 600_000, soak: 600_000 });
 
-/**
- * Most code of a test runs too briefly to repay V8's full optimising (src/sim/campaign/light-optimising.ts), and simulations make much
- * garbage. Measured in Node 20, where these save a sixth of the processor time.
- */
-const V8_FLAGS = process.versions.node.startsWith("20.")
-  ? [
-      "--max-inlined-bytecode-size-cumulative=150",
-      "--no-turbo-loop-peeling",
-      "--min-semi-space-size=32",
-      "--max-semi-space-size=32",
-    ]
-  : [];
-
 /** No test may find the AWS credentials of this machine, or ask the instance metadata service for some. */
 const WITHOUT_AWS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     Object.keys(process.env).flatMap((name) => (name.startsWith("AWS_") ? [[name, ""]] : [])),
   ),
   AWS_EC2_METADATA_DISABLED: "true",
-  // The SDK announces that its later versions will need Node.js 22. The lock file has one that runs on 20.
-  AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: "true",
   AWS_CONFIG_FILE: devNull,
   AWS_SHARED_CREDENTIALS_FILE: devNull,
 };
@@ -105,10 +90,9 @@ export default defineConfig({
     pool: "forks",
     // GOGC is for the tests that run tsc, as in scripts/test.mjs.
     env: { GOGC: "400", ...WITHOUT_AWS },
-    execArgv: V8_FLAGS,
     // A process for each file would spend half of all processor time on loading the same modules.
     isolate: false,
     // Otherwise each project compiles the sources anew.
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
   },
 });

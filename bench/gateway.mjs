@@ -15,15 +15,15 @@
  *
  * 100x10@50 are 100 rooms of 10 visitors, with 50 calls a second in all. The default rates leave two cores mostly
  * idle: on a busy machine, the times are those of its queues. In `rooms`, one process is gateway and
- * owner, as the peers' servers are; RivetKit's includes its engine. Neither peer replicates. With --peers, all
- * servers and visitors run on Node.js 22. `--smoke` only shows that the program works: see lib/smoke.mjs.
+ * owner, as the peers' servers are; RivetKit's includes its engine. Neither peer replicates. `--smoke`
+ * only shows that the program works: see lib/smoke.mjs.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster, profileFlags, sleep, ticks } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
-import { NODE_22, versionOf } from "./lib/gateway/peers.mjs";
+import { versionOf } from "./lib/gateway/peers.mjs";
 import { untilQuiet, watchUtilization } from "./lib/machine.mjs";
 import { now, Remote } from "./lib/objects/remote.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
@@ -71,15 +71,15 @@ const ms = (microseconds) => `${(microseconds / 1000).toFixed(microseconds < 10_
 
 /** @param {string} peer */
 function isInstalled(peer) {
-  if (versionOf(PEERS[peer].name) !== null && existsSync(NODE_22)) return true;
-  console.error(`${peer} is skipped: it needs ./scripts/install-peers.sh and ./scripts/install-runtimes.sh.`);
+  if (versionOf(PEERS[peer].name) !== null) return true;
+  console.error(`${peer} is skipped: it needs ./scripts/install-peers.sh.`);
   return false;
 }
 
 /** @type {<File extends keyof Programs>(file: File, nodeFlags?: string[]) => Remote<Programs[File]>} */
 function launch(file, nodeFlags = []) {
   const path = fileURLToPath(new URL(`lib/gateway/${file}`, import.meta.url));
-  return new Remote(peers.length > 0 ? NODE_22 : process.execPath, [...nodeFlags, path]);
+  return new Remote(process.execPath, [...nodeFlags, path]);
 }
 
 /** @param {Omit<Parameters<ServerOrders["kvorum"]>[0], "url" | "kind"> & { kind?: string }} options */

@@ -7,13 +7,11 @@
  * `--out` writes copies of the files to another folder. `--smoke` needs it, since its figures mean nothing.
  * `--keep` leaves the tables of another machine or version in place, and names the setup below each new one.
  */
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
-import { homedir } from "node:os";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { ensure, fail, ROOT } from "../scripts/ensure.mjs";
-import { loadSource } from "../scripts/load-source.mjs";
 import { atExit } from "./lib/cleanup.mjs";
 import { describeMachine, syncMicroseconds, untilQuiet } from "./lib/machine.mjs";
 import { PEERS, requirePeers } from "./lib/peers.mjs";
@@ -44,23 +42,13 @@ const [PAGE, CHART, README] = [
   "README.md",
 ];
 
-function findNode24() {
-  if (process.version.startsWith("v24.")) return process.execPath;
-  const path = join(
-    process.env["KVORUM_RUNTIMES"] ?? join(homedir(), ".cache/kvorum/runtimes"),
-    "node24/bin/node",
-  );
-  if (existsSync(path)) return path;
-  return fail("the figures are measured on Node.js 24", "Use it, or run ./scripts/install-runtimes.sh.");
-}
-
 /** @param {string} name */
 async function measure(name) {
   const { command, minutes, smoke } = SECTIONS[name];
   const args = `bench/${command}${IS_SMOKE ? ` --smoke ${smoke}` : ""}`.split(" ");
   if (flags.port !== undefined) args.push("--port", flags.port);
   const timeout = (2 * minutes + 3) * 60_000;
-  const child = spawn(node, args, { cwd: ROOT, stdio: ["ignore", "pipe", "inherit"], timeout });
+  const child = spawn(process.execPath, args, { cwd: ROOT, stdio: ["ignore", "pipe", "inherit"], timeout });
   atExit(() => child.kill());
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text) => (output += text));
@@ -108,11 +96,9 @@ for (const name of names)
 if (IS_SMOKE && out === ROOT) fail("figures of --smoke are not published", "Name another folder with --out.");
 requirePeers(names.flatMap((name) => SECTIONS[name].peers ?? []));
 if (names.includes("queues")) (await import("./lib/job-queues.mjs")).ecosystemPackages();
-const node = findNode24();
-const { comparisonPlot, readmeWithFigures, withBlock } = await loadSource("scripts/pages/performance.ts");
+const { comparisonPlot, readmeWithFigures, withBlock } = await import("../scripts/pages/performance.ts");
 const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
-const runtime = execFileSync(node, ["-p", "process.versions.node"], { encoding: "utf8" }).trim();
-const setup = `- **Software:** Kvorum ${version} on Node.js ${runtime}.\n- **Machine:** ${describeMachine()}.\n`;
+const setup = `- **Software:** Kvorum ${version} on Node.js ${process.versions.node}.\n- **Machine:** ${describeMachine()}.\n`;
 const sync = syncMicroseconds();
 if (out !== ROOT)
   for (const file of [PAGE, README]) cpSync(join(ROOT, file), join(out, file), { force: false });

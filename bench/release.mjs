@@ -7,10 +7,9 @@
  */
 import { join } from "node:path";
 import { ROOT } from "../scripts/ensure.mjs";
-import { loadSource } from "../scripts/load-source.mjs";
 import { ARGUMENTS } from "./lib/smoke.mjs";
 
-const { distOf, LAST_RELEASE } = await loadSource("test/cluster/released.testkit.ts");
+const { distOf, LAST_RELEASE } = await import("../test/cluster/released.testkit.ts");
 const commit = ARGUMENTS[0]?.startsWith("-") === false ? ARGUMENTS.shift() : LAST_RELEASE;
 ARGUMENTS.push(distOf(commit, ROOT), join(ROOT, "dist"));
 await import("./builds.mjs");

@@ -4,7 +4,7 @@
  * - `dist/import` has the entries and the command line, which share their chunks. Node.js takes a millisecond to
  *   load a module, and there are over a thousand. `require` gets this bundle too wherever it can load an ES module.
  * - `dist/import/web` has the entries of pages without the wrapping of once.mjs, which would make pages larger.
- * - `dist/require` has the declarations, and the entries as CommonJS for Jest and for Node.js 22 before 22.12.
+ * - `dist/require` has the declarations, and the entries as CommonJS for Jest.
  *
  * @typedef {Record<string, string>} Entries The name of each entry's bundle, and its module in `dist`.
  * @typedef {import("rolldown").Plugin} Plugin

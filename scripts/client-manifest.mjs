@@ -77,8 +77,7 @@ export function writeClientPackage(files) {
     // Any `pg`, or npm would refuse projects that have an older one and do not import `kvorum-client/postgres`.
     peerDependencies: { pg: "*", react: KVORUM.peerDependencies.react },
     peerDependenciesMeta: { pg: { optional: true }, react: { optional: true } },
-    // Wider than the range of `kvorum`, whose nodes need `zlib.crc32`.
-    engines: { node: ">=20.19" },
+    engines: KVORUM.engines,
     files: ["require/package.json", "require/types", ...files],
   });
 }

@@ -2,7 +2,7 @@
  * Rewrites a chunk so that its code uses only `const` bindings of its own. V8 compiles those in as constants. It
  * reloads and checks a declared function, a `var`, an import and an export at each use, since they may change.
  *
- * With it, scripts that do much work take about 0.85 of the processor time on Node.js 20, and 0.97 on 24. Other writes
+ * With it, scripts that do much work take about 0.97 of the processor time (measured on Node.js 24). Other writes
  * gain nothing measurable.
  *
  * The meaning stays the same because chunks neither import each other nor export variables, which bundles.mjs

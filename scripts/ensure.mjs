@@ -28,11 +28,9 @@ export function fail(message, advice) {
   process.exit(1);
 }
 
-/** Null, or why this Node.js is too old for the build, whose tools need more than `engines` asks of users. */
+/** Null, or why this Node.js is too old. */
 export function nodeProblem(version = process.versions.node) {
-  const [major = 0, minor = 0] = version.split(".").map(Number);
-  if (major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19)) return null;
-  return `Node.js ${version} is too old to build Kvorum: that needs 20.19 or a later 20, or 22.12 or newer`;
+  return Number.parseInt(version) >= 26 ? null : `Kvorum needs Node.js 26 or later, and this is ${version}`;
 }
 
 /**

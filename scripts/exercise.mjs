@@ -2,7 +2,6 @@
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ensureInstalled, fail, ROOT } from "./ensure.mjs";
-import { loadSource } from "./load-source.mjs";
 
 const USAGE = "npm run exercise NAME [-- --seed N] [--messages] [--solution]";
 
@@ -21,7 +20,7 @@ const { values, positionals } = readArguments();
 if (values.seed !== undefined && !/^\d+$/.test(values.seed))
   fail("a seed is a whole number", `Write: ${USAGE}`);
 ensureInstalled();
-const { NAMES, verdictOn } = await loadSource("exercises/runner/verdict.ts");
+const { NAMES, verdictOn } = await import("../exercises/runner/verdict.ts");
 const name = (positionals[0] ?? "").toLowerCase().replace(/^exercises[/\\]|\.ts$/g, "");
 if (!NAMES.includes(name))
   fail(
@@ -30,7 +29,7 @@ if (!NAMES.includes(name))
   );
 
 const file = `exercises/${values.solution ? "solutions/" : ""}${name}.ts`;
-const { compile } = await loadSource("exercises/runner/program.ts");
+const { compile } = await import("../exercises/runner/program.ts");
 const program = await compile(join(ROOT, file)).catch((/** @type {Error} */ error) =>
   fail(`${file} cannot be loaded`, error.message),
 );

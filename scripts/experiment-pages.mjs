@@ -5,7 +5,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./ensure.mjs";
-import { loadSource } from "./load-source.mjs";
 
 export const EXPERIMENTS = [
   "chain",
@@ -32,7 +31,7 @@ export const resultsFile = (name) => join(ROOT, "experiments/results", `${name}.
  * @returns {Promise<[path: string, content: string][]>} The page and its plot, by their paths from the root.
  */
 export async function renderExperiment(name) {
-  const { render } = await loadSource(`experiments/${name}.ts`);
+  const { render } = await import(`../experiments/${name}.ts`);
   const { page, plot } = render(JSON.parse(readFileSync(resultsFile(name), "utf8")));
   return [
     [`experiments/${name}.md`, page],

@@ -3,7 +3,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ensureInstalled, ROOT } from "./ensure.mjs";
 import { EXPERIMENTS, renderExperiment, resultsFile } from "./experiment-pages.mjs";
-import { loadSource } from "./load-source.mjs";
 
 /** @type {(key: string, value: unknown) => unknown} */
 function rounded(key, value) {
@@ -35,7 +34,7 @@ if (unknown.length > 0) {
 ensureInstalled();
 
 for (const name of wanted.length > 0 ? wanted : EXPERIMENTS) {
-  const { measure } = await loadSource(`experiments/${name}.ts`);
+  const { measure } = await import(`../experiments/${name}.ts`);
   const start = performance.now();
   writeFileSync(resultsFile(name), serialize(measure(console.log)));
   console.log(`recorded in ${Math.round((performance.now() - start) / 1000)} s: ${resultsFile(name)}`);

@@ -2,7 +2,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ensureInstalled, ROOT } from "./ensure.mjs";
-import { loadSource } from "./load-source.mjs";
 
 ensureInstalled();
 
@@ -18,6 +17,6 @@ for (const [file, source, make] of [
   ["README.md", "performance", "readmeWithFigures"],
   ["src/server/embedded/settings.ts", "settings", "settingsSource"],
 ]) {
-  writeFileSync(join(ROOT, file), await (await loadSource(`scripts/pages/${source}.ts`))[make]());
+  writeFileSync(join(ROOT, file), await (await import(`./pages/${source}.ts`))[make]());
   console.log(`written: ${file}`);
 }

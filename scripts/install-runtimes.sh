@@ -18,8 +18,6 @@ install() {
   echo "runtimes: $program ${version%%$'\n'*}"
 }
 
-install node22 node nodejs=22
-install node24 node nodejs=24
 install bun bun bun=1.3
 install seaweedfs weed seaweedfs=4.18 version
 install redis8 redis-server redis-server=8.8

@@ -7,8 +7,7 @@
  * After `--`, `--from FOLDER` begins with a build of 1.3.0 or 1.4.0, and `--port` moves the ports from 7600.
  */
 import { ensure, ROOT } from "./ensure.mjs";
-import { loadSource } from "./load-source.mjs";
 
 ensure();
 process.chdir(ROOT);
-await loadSource("test/release/kubernetes/trial.ts");
+await import("../test/release/kubernetes/trial.ts");

@@ -7,7 +7,6 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { ensureInstalled, ROOT } from "./ensure.mjs";
 
 ensureInstalled();
@@ -17,14 +16,5 @@ const folder = mkdtempSync(join(tmpdir(), "kvorum-planted-"));
 process.on("exit", () => rmSync(folder, { recursive: true, force: true }));
 process.on("SIGINT", () => process.exit(130));
 
-// Node 20 does not run TypeScript. Rolldown has native parts, so it stays outside the bundle.
-const { build } = await import("rolldown");
-const file = join(folder, "command.mjs");
-await build({
-  input: "test/correctness/planted/command.ts",
-  platform: "node",
-  external: /^rolldown/,
-  output: { file, codeSplitting: false, paths: (name) => import.meta.resolve(name) },
-});
-const { main } = await import(pathToFileURL(file).href);
+const { main } = await import("../test/correctness/planted/command.ts");
 process.exitCode = await main(process.argv.slice(2), folder);

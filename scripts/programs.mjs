@@ -4,14 +4,7 @@
  * Each function returns the first two arguments of `spawn`.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-
-/** Where install-runtimes.sh puts the version that the manual recommends. */
-export const NODE_24 = join(
-  process.env.KVORUM_RUNTIMES ?? join(homedir(), ".cache/kvorum/runtimes"),
-  "node24/bin/node",
-);
 
 /**
  * The tools whose package has another name.

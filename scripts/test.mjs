@@ -4,9 +4,9 @@
  *   npm test                      the gate: types, lint, format, the quick unit tests and simulations, a real cluster
  *   npm test -- src/io/storage    with any argument for vitest: those checks, and all files that match
  *   npm test -- --checks          all checks, and no tests
- *   npm test -- --ci              all checks, the gate, and on Node.js 24 all other files but the slow ones; skips fail
+ *   npm test -- --ci              all checks, the gate, and all other files but the slow ones; skips fail
  *   npm test -- --release         like --ci, but every file, all planted bugs, the tarball, the last upgrade and the site
- *   npm run soak                  every file with all its cases, on Node.js 24; arguments go to vitest; with --ci, skips fail
+ *   npm run soak                  every file with all its cases; arguments go to vitest; with --ci, skips fail
  *   npm run soak -- --part 3/8    the third of eight parts; --share N is one of 48, counted in a circle from 0
  *   npm run soak -- --resume      leaves out the files that have passed on the same sources; --release takes it too
  *   npm run soak -- --since main  the slow tests of what has changed since a commit; --ci takes it too
@@ -20,9 +20,9 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism, constants, setPriority } from "node:os";
-import { delimiter, dirname, join } from "node:path";
+import { join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
-import { NODE_24, toolCommand } from "./programs.mjs";
+import { toolCommand } from "./programs.mjs";
 import { summarize } from "./test-summary.mjs";
 import { referenceSeconds, sampleMachine } from "./test-times.mjs";
 
@@ -58,7 +58,6 @@ const SOAK_SECONDS = "test/runner/soak-seconds.json";
 const OUTSIDE_JOURNAL = /^test\/runner\/\w+-seconds\.json$|^CHANGELOG\.md$|\.test\.ts$/;
 const SHARES = 48;
 const MIN_SOAK_SECONDS = 6;
-const SOAK_NODE = existsSync(NODE_24) ? NODE_24 : process.execPath;
 
 const args = process.argv.slice(2);
 const isSoak = takeFlag("--soak");
@@ -91,8 +90,6 @@ if (isCi && args.length > 0)
   fail("--ci and --release take no further arguments", "Leave them out to run some of the tests.");
 if (onlyChecks && process.argv.length > 3)
   fail("--checks takes no further arguments", "Run npm test -- --checks.");
-if (isCi && !existsSync(NODE_24))
-  fail("--ci and --release need Node.js 24", "Run ./scripts/install-runtimes.sh.");
 
 /** @type {Step[]} */
 const steps = [];
@@ -154,7 +151,7 @@ function journalPath(runName) {
   const command = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
   const { status, stdout } = spawnSync("git", command, { cwd: ROOT, encoding: "utf8" });
   if (status !== 0) return undefined;
-  const hash = createHash("sha256").update(spawnSync(SOAK_NODE, ["--version"]).stdout);
+  const hash = createHash("sha256").update(process.version);
   for (const name of stdout.split("\0").sort()) {
     const path = join(ROOT, name);
     if (!OUTSIDE_JOURNAL.test(name) && statSync(path, { throwIfNoEntry: false })?.isFile())
@@ -187,19 +184,14 @@ async function step(name, work) {
 /**
  * A tool in the background has the lowest priority, and prints only if it has failed.
  *
- * @type {(tool: string, args: string[], env: object, place: "foreground" | "background", node?: string) => Promise<boolean>}
+ * @type {(tool: string, args: string[], env: object, place: "foreground" | "background") => Promise<boolean>}
  */
-async function run(tool, toolArgs, env, place, node = process.execPath) {
+async function run(tool, toolArgs, env, place) {
   const output = place === "background" ? "pipe" : "inherit";
-  const [, command] = toolCommand(ROOT, tool, toolArgs);
+  const [node, command] = toolCommand(ROOT, tool, toolArgs);
   const child = spawn(node, [...V8_FLAGS, ...command], {
     cwd: ROOT,
-    // Tests also start `node` and `npm` by name.
-    env: {
-      ...process.env,
-      ...env,
-      ...(node === NODE_24 && { PATH: dirname(node) + delimiter + process.env.PATH }),
-    },
+    env: { ...process.env, ...env },
     stdio: ["ignore", output, output],
   });
   if (place === "background" && child.pid !== undefined)
@@ -245,21 +237,15 @@ function allHaveTimes() {
 /**
  * `env` is read by vitest.config.ts, test/extent.ts and test/requirements.ts.
  *
- * @type {(name: string, env: object, options?: { repeat?: string, node?: string }) => Promise<Step>}
+ * @type {(name: string, env: object, options?: { repeat?: string }) => Promise<Step>}
  */
-function tests(name, env, { repeat, node } = {}) {
+function tests(name, env, { repeat } = {}) {
   return step(name, async () => {
     const results = join(RESULTS, `${process.pid}.json`);
     const reporter = "TEST_FILES" in env && env.TEST_FILES === "gate" ? "minimal" : "default";
     const shown = args.some((arg) => arg.startsWith("--reporter")) ? [] : [`--reporter=${reporter}`];
     const all = ["run", ...args, ...shown, "--reporter=./test/runner/reporter.ts"];
-    const ok = await run(
-      "vitest",
-      all,
-      { ...env, TEST_RESULTS: results, TEST_DEFAULT_NODE: process.execPath },
-      "foreground",
-      node,
-    );
+    const ok = await run("vitest", all, { ...env, TEST_RESULTS: results }, "foreground");
     const outcome = existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : { files: [] };
     rmSync(results, { force: true });
     // Vitest passes without a file only if --resume or --since has left none.
@@ -271,7 +257,7 @@ async function ci() {
   const gate = await tests("the gate", { TEST_FILES: "gate" });
   // A file that was over the budget is measured again, so that it can come back.
   const env = { TEST_FILES: records ? "ci-candidates" : "ci" };
-  const others = await tests("the other tests, on Node.js 24", env, { node: NODE_24 });
+  const others = await tests("the other tests", env);
   recordCiSeconds([gate, others]);
   if (since !== undefined) await soak();
 }
@@ -289,30 +275,20 @@ async function releaseCheck() {
       const [code] = await once(child, "close");
       return { ok: code === 0 };
     });
-  const others = await tests(
-    "all other tests, on Node.js 24",
-    { ...env, TEST_FILES: "all-but-gate" },
-    { node: NODE_24 },
-  );
+  const others = await tests("all other tests", { ...env, TEST_FILES: "all-but-gate" });
   if (!records) return;
-  const shorter = await tests(
-    "the files that have fewer cases in CI, for their times",
-    { TEST_FILES: "shorter-in-ci" },
-    { node: NODE_24 },
-  );
+  const shorter = await tests("the files that have fewer cases in CI, for their times", {
+    TEST_FILES: "shorter-in-ci",
+  });
   recordCiSeconds([gate, others, shorter]);
 }
 
 async function soak() {
-  if (SOAK_NODE !== NODE_24)
-    console.log(
-      `The soak runs on Node.js ${process.versions.node}. ./scripts/install-runtimes.sh installs 24 for it.`,
-    );
   const choice = [part && `--part ${part}`, since && `--since ${since}`].filter(Boolean).join(" ");
   const done = await tests(
     resumes ? "the rest of the soak" : "the soak",
     { TEST_SOAK: "1", TEST_PART: part, TEST_SINCE: since, ...journalEnv("soak") },
-    { node: SOAK_NODE, ...(choice !== "" && { repeat: `npm run soak -- ${choice}` }) },
+    choice === "" ? {} : { repeat: `npm run soak -- ${choice}` },
   );
   recordSeconds(done.files ?? [], SOAK_SECONDS, MIN_SOAK_SECONDS);
 }

@@ -6,7 +6,6 @@ import { join, posix, sep } from "node:path";
 import { slug } from "github-slugger";
 import { ROOT } from "../scripts/ensure.mjs";
 import { EXPERIMENTS, renderExperiment } from "../scripts/experiment-pages.mjs";
-import { loadSource } from "../scripts/load-source.mjs";
 import { apiDetails } from "./api/pages.mjs";
 import { mapLinks } from "./markdown.mjs";
 
@@ -58,8 +57,8 @@ export async function collect() {
   for (const name of EXPERIMENTS)
     for (const [path, content] of await renderExperiment(name)) files.set(path, content);
   addDetails(files, "api", apiDetails(files.get("docs/reference/api.md")));
-  addDetails(files, "routes", (await loadSource("scripts/pages/routes.ts")).routeDetails());
-  addDetails(files, "cli", await (await loadSource("scripts/pages/cli.ts")).cliDetails());
+  addDetails(files, "routes", (await import("../scripts/pages/routes.ts")).routeDetails());
+  addDetails(files, "cli", await (await import("../scripts/pages/cli.ts")).cliDetails());
 
   const site = new Map();
   const dead = [];

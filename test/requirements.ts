@@ -16,9 +16,6 @@ declare module "vitest" {
   }
 }
 
-/** The Node.js that `npm test` was started with. CI and the soak run the tests themselves on Node.js 24. */
-export const DEFAULT_NODE: string = process.env["TEST_DEFAULT_NODE"] ?? process.execPath;
-
 function onPath(...names: readonly string[]): string | undefined {
   // Debian puts servers where only root's PATH looks.
   const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"];
@@ -48,8 +45,6 @@ const PROGRAMS = {
   nginx: () => onPath("nginx"),
   spin: () => onPath("spin"),
   gcc: () => onPath("gcc"),
-  node22: () => runtime("node22", "node"),
-  node24: () => runtime("node24", "node"),
   bun: () => runtime("bun", "bun"),
   seaweedfs: () => runtime("seaweedfs", "weed"),
   redis8: () => runtime("redis8", "redis-server"),

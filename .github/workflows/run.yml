@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: ${{ inputs.minutes }}
     # The tests use Debian's packages. Their faults need root, network namespaces and loop devices.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --privileged --volume /dev:/dev
     steps:
       - uses: actions/checkout@v5

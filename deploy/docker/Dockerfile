@@ -1,5 +1,5 @@
 # From the root of a clone: docker build -f deploy/docker/Dockerfile -t kvorum .
-ARG BASE=node:24-bookworm-slim
+ARG BASE=node:26-bookworm-slim
 
 FROM ${BASE} AS build
 WORKDIR /build

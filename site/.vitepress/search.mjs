@@ -109,13 +109,11 @@ function indexedHtml(source, env, md) {
   if (NOT_INDEXED.test(env.relativePath)) return "";
   const html = md.render(source.replace(/^```\w+/gm, "```"), env);
   const keywords = KEYWORDS[env.relativePath.replace(/\.md$/, "")] ?? "";
-  return (
-    html
-      .replace("</h1>", `</h1>${keywords} `)
-      .replace(/&#(?!39;|60;)\d+;|<br>/g, " ")
-      // A row with an anchor, such as an error code, is a result of its own.
-      .replace(/<td[^>]*><a id="([^"]+)"><\/a>(.*?)<\/td>/g, '<h3>$2<a href="#$1"></a></h3>')
-  );
+  return html
+    .replace("</h1>", `</h1>${keywords} `)
+    .replace(/&#(?!39;|60;)\d+;|<br>/g, " ")
+    // A row with an anchor, such as an error code, is a result of its own.
+    .replace(/<td[^>]*><a id="([^"]+)"><\/a>(.*?)<\/td>/g, '<h3>$2<a href="#$1"></a></h3>');
 }
 
 export const search = {

@@ -17,7 +17,7 @@ function onSignal(handle: (signal: NodeJS.Signals) => void): () => void {
   return () => {
     stopListening();
     process.off("disconnect", orphaned);
-    if (process.connected === true) process.disconnect();
+    if (process.connected === true) process.disconnect?.();
   };
 }
 

@@ -12,9 +12,9 @@ import {
 import { joined, partsOf } from "./encoding/pieces.ts";
 
 describe("bytes", () => {
-  test("whatever is written is read back, over any number of uses of one writer", () => {
+  test("whatever is written is read back, over any number of uses of one writer", async () => {
     const writer = new ByteWriter(1);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(
           fc.oneof(
@@ -53,7 +53,7 @@ describe("bytes", () => {
 
   test.each([true, false])(
     "a writer that refers to large payloads writes the same bytes (slabs: %s)",
-    (slabs) => {
+    async (slabs) => {
       const writer = new ByteWriter(1, { slabs, refers: true });
       const length = fc.oneof(
         fc.nat(200),
@@ -74,7 +74,7 @@ describe("bytes", () => {
         });
         for (const { bytes, expected } of made) expect(Buffer.compare(joined(bytes), expected)).toBe(0);
       });
-      fc.assert(property, tries(100));
+      await fc.assert(property, tries(100));
     },
   );
 

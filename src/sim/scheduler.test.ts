@@ -63,11 +63,11 @@ describe("virtual time", () => {
     expect(scheduler.now()).toBe(100);
   });
 
-  it("orders like a sorted list, whatever is scheduled and cancelled", () => {
+  it("orders like a sorted list, whatever is scheduled and cancelled", async () => {
     const plan = fc.array(fc.record({ delay: fc.nat(20), child: fc.nat(5), cancel: fc.boolean() }), {
       maxLength: 60,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(plan, (items) => {
         const scheduler = new Scheduler();
         const ran: [number, number][] = [];

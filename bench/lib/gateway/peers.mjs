@@ -1,14 +1,10 @@
-/** Where `scripts/install-peers.sh` puts Colyseus and RivetKit, and `install-runtimes.sh` their Node.js. */
+/** Where `scripts/install-peers.sh` puts Colyseus and RivetKit. */
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { homedir } from "node:os";
 import { join } from "node:path";
 
 const PEERS = process.env["KVORUM_PEERS"] ?? join(homedir(), ".cache/kvorum/peers");
-const RUNTIMES = process.env["KVORUM_RUNTIMES"] ?? join(homedir(), ".cache/kvorum/runtimes");
-
-export const NODE_22 =
-  Number.parseInt(process.versions.node) >= 22 ? process.execPath : join(RUNTIMES, "node22/bin/node");
 
 export const requirePeer = createRequire(join(PEERS, "package.json"));
 

@@ -59,8 +59,8 @@ class Collector implements ByteSink {
 describe("packets in a stream of bytes", () => {
   const packet = fc.record({ kind: fc.integer({ min: 1, max: 7 }), body: fc.uint8Array({ maxLength: 300 }) });
 
-  it("come out as they went in, however the stream is cut", () => {
-    fc.assert(
+  it("come out as they went in, however the stream is cut", async () => {
+    await fc.assert(
       fc.property(
         fc.array(packet, { maxLength: 8 }),
         fc.array(fc.nat(2000), { maxLength: 20 }),
@@ -118,8 +118,8 @@ describe("packets in a stream of bytes", () => {
     }
   });
 
-  it("are never decoded from random bytes", () => {
-    fc.assert(
+  it("are never decoded from random bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         const target = decoder(100);
         feedGarbage(target, Buffer.concat([PREFACE, garbage]));
@@ -183,8 +183,8 @@ describe("the frames of a flush", () => {
     return out;
   }
 
-  it("come out as they went in, over several flushes, whether or not the kernel keeps the memory", () => {
-    fc.assert(
+  it("come out as they went in, over several flushes, whether or not the kernel keeps the memory", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(frames, fc.boolean()), { minLength: 1, maxLength: 4 }), (flushes) => {
         const queue = new FrameQueue();
         const sink = new Collector();

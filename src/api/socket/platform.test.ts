@@ -4,10 +4,10 @@ import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
 import { crc32, crc32OfPart, portableCrc32 } from "./platform.ts";
 
-test("Node uses zlib's checksum, and the portable one equals it", () => {
+test("Node uses zlib's checksum, and the portable one equals it", async () => {
   expect(crc32).toBe(native);
   const data = fc.oneof(fc.uint8Array({ minLength: 1 }), fc.string({ unit: "grapheme", minLength: 1 }));
-  fc.assert(
+  await fc.assert(
     fc.property(data, fc.nat(), (bytes, seed) => portableCrc32(bytes, seed) === native(bytes, seed)),
     tries(),
   );

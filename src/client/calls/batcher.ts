@@ -22,7 +22,7 @@ export class Batcher<Item, Answer> {
   ask(item: Item): Promise<Answer> {
     if (this.#open === null) {
       const items: Item[] = [];
-      const { promise: answers, resolve } = deferred<readonly Answer[]>();
+      const { promise: answers, resolve } = Promise.withResolvers<readonly Answer[]>();
       this.#open = { items, answers, leave: (send) => resolve(send(items)) };
       this.#driver.defer(() => this.flush());
     }
@@ -50,15 +50,3 @@ export const writeBatcher = <Item>(
   maxItems: number,
   write: (items: readonly Item[]) => Promise<unknown>,
 ): Batcher<Item, void> => new Batcher<Item, void>(driver, maxItems, (items) => write(items).then(() => []));
-
-export interface Deferred<T> {
-  readonly promise: Promise<T>;
-  readonly resolve: (value: T | Promise<T>) => void;
-}
-
-/** `Promise.withResolvers`, which Node 20 lacks. */
-export function deferred<T>(): Deferred<T> {
-  let resolve!: Deferred<T>["resolve"];
-  const promise = new Promise<T>((given) => (resolve = given));
-  return { promise, resolve };
-}

@@ -2,7 +2,6 @@
 import { PendingMap } from "../../core/algorithms/pending-map.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { deferred } from "../calls/batcher.ts";
 import type { Fence } from "../calls/options.ts";
 import type { Codec } from "../schema/codec.ts";
 import { isThenable, logError, notify } from "../user-code.ts";
@@ -61,7 +60,7 @@ export class Serving {
   readonly #member: Member;
   readonly #lookups: Lookups;
   readonly #waiters = new PendingMap<string, Set<Waiter>>();
-  #over = deferred<KvorumError | null>();
+  #over = Promise.withResolvers<KvorumError | null>();
 
   /**
    * Resolves once it has a lease. `terms` overrides what follows from the options.
@@ -203,7 +202,7 @@ export class Serving {
     if (!this.#remote.driver.closed) {
       if (this.status === "closed") {
         if (!this.#member.hasStates) return;
-        this.#over = deferred();
+        this.#over = Promise.withResolvers();
       }
       this.#member.drain();
     }

@@ -51,9 +51,9 @@ describe("the outcome table", () => {
     });
   });
 
-  test("a write with an unresolved attempt never ends as failed, except with the one remembered reply", () => {
+  test("a write with an unresolved attempt never ends as failed, except with the one remembered reply", async () => {
     const codes = Object.keys(ERRORS) as ErrorCode[];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...REPETITIONS.slice(1)),
         fc.option(fc.constantFrom(...codes)),

@@ -7,7 +7,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
-import { deferred, type Batcher } from "../calls/batcher.ts";
+import type { Batcher } from "../calls/batcher.ts";
 import { checkOptions } from "../calls/check-options.ts";
 import { isDiskFull, ROOM_RETRY_MS } from "../machine/outcome.ts";
 import type { CommitSender } from "../transactions/attempt.ts";
@@ -57,7 +57,7 @@ export class JobAttempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leas
   readonly #bytes: Uint8Array;
   #data: Data | undefined;
   readonly #controller = new AbortController();
-  readonly #outcome = deferred<JobOutcome>();
+  readonly #outcome = Promise.withResolvers<JobOutcome>();
   #hasOutcome = false;
   #handler: "none" | "running" | "ended" = "none";
   /** The latest try to settle the job, and the number of tries in flight. */
@@ -190,7 +190,7 @@ export class JobAttempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leas
     const acknowledging: TransactionBody<Tx, R> = async (tx, scope) => {
       // The shard of the first queue command decides the transaction, so its keys are not locked. The result
       // is filled in once known.
-      const ack = deferred<Call<void>>();
+      const ack = Promise.withResolvers<Call<void>>();
       scope.write(remote.operation("queue.ack", ack.promise));
       const result = await body(tx);
       ack.resolve(queueCalls.ack({ receipt: this.receipt, result: await this.#encode(result) }));

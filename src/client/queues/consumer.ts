@@ -18,7 +18,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { NotYet } from "../../core/keys/key-waits.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { type AbortSignalLike, KEEPS_OUTCOME, onAbort } from "../calls/abort-signal.ts";
-import { type Deferred, deferred, Batcher } from "../calls/batcher.ts";
+import { Batcher } from "../calls/batcher.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
 import type { ClientDriver } from "../driver.ts";
@@ -102,7 +102,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
   /** Taken, and not yet given to the loop. */
   readonly #ready: JobAttempt<Data, Result, Tx>[] = [];
   /** Set while the loop waits for a job or for room. */
-  #change: Deferred<void> | null = null;
+  #change: PromiseWithResolvers<void> | null = null;
   #isTaking = false;
   #isCutOff = false;
   readonly #stopping = new AbortController();
@@ -275,7 +275,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
   }
 
   #changed(): Promise<void> {
-    this.#change ??= deferred();
+    this.#change ??= Promise.withResolvers();
     this.#takeSoon();
     return this.#change.promise;
   }

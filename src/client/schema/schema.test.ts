@@ -23,10 +23,10 @@ interface Account {
 const utf8 = (given: Uint8Array): string => new TextDecoder().decode(given);
 
 describe("values", () => {
-  test("are canonical JSON by default: equal values have equal bytes", () => {
+  test("are canonical JSON by default: equal values have equal bytes", async () => {
     const { values } = register<Account>();
     expect(utf8(values.encode({ note: "x", balance: 1 }) as Uint8Array)).toBe('{"balance":1,"note":"x"}');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         const reordered: unknown = JSON.parse(JSON.stringify(value), (_name, member: unknown) =>
           typeof member === "object" && member !== null && !Array.isArray(member)

@@ -7,8 +7,8 @@ const steps = fc.array(fc.tuple(fc.constantFrom("set", "set", "get", "peek", "de
   maxLength: 200,
 });
 
-test("an LruMap holds exactly the entries that were used last, oldest first", () => {
-  fc.assert(
+test("an LruMap holds exactly the entries that were used last, oldest first", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), steps, (limit, all) => {
       const map = new LruMap<number, true>(limit);
       let latest: number[] = [];

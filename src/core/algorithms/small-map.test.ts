@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
 import { SmallMap } from "./small-map.ts";
 
-test("it has the entries of a Map in the same order, before and after it is indexed", () => {
+test("it has the entries of a Map in the same order, before and after it is indexed", async () => {
   const property = fc.property(fc.array(fc.nat(20).map(String), { maxLength: 40, size: "max" }), (keys) => {
     const [small, model] = [new SmallMap<number>(), new Map<string, number>()];
     for (const [value, key] of keys.entries()) {
@@ -15,5 +15,5 @@ test("it has the entries of a Map in the same order, before and after it is inde
     for (let entry = small.first; entry !== null; entry = entry.next) entries.push([entry.key, entry.value]);
     expect([small.size, entries]).toEqual([model.size, [...model]]);
   });
-  fc.assert(property, tries(50));
+  await fc.assert(property, tries(50));
 });

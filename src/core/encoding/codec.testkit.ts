@@ -24,8 +24,8 @@ export function describeCodec<T>(
   const encodings = values.map((value) => joined(encode(value)));
 
   describe(`${name} as bytes`, () => {
-    test("are read back as they were written", () => {
-      fc.assert(
+    test("are read back as they were written", async () => {
+      await fc.assert(
         fc.property(values, (value) => {
           expect(decode(joined(encode(value)))).toEqual(value);
         }),
@@ -33,8 +33,8 @@ export function describeCodec<T>(
       );
     });
 
-    test("are refused when cut short, or with more behind them", () => {
-      fc.assert(
+    test("are refused when cut short, or with more behind them", async () => {
+      await fc.assert(
         fc.property(encodings, fc.nat(), (bytes, cut) => {
           expect(() => decode(bytes.subarray(0, cut % bytes.length))).toThrow(CodecError);
           expect(() => decode(Uint8Array.of(...bytes, 0))).toThrow(CodecError);
@@ -43,12 +43,12 @@ export function describeCodec<T>(
       );
     });
 
-    test("throw nothing but CodecError when damaged", () => {
+    test("throw nothing but CodecError when damaged", async () => {
       const damaged = fc.tuple(encodings, fc.nat(), fc.nat(255), fc.nat()).map(([whole, at, byte, cut]) => {
         const bytes = whole.with(at % whole.length, byte);
         return cut % 2 === 0 ? bytes : bytes.subarray(0, cut % bytes.length);
       });
-      fc.assert(
+      await fc.assert(
         fc.property(fc.oneof(damaged, fc.uint8Array({ maxLength: 100 })), (bytes) => {
           expect(() => decodedOrNull(decode, bytes)).not.toThrow();
         }),

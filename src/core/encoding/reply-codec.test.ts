@@ -41,8 +41,8 @@ const { reply: anyReply } = fc.letrec<{ reply: Reply }>((tie) => ({
 }));
 
 describe("a reply", () => {
-  test("comes back as it went in", () => {
-    fc.assert(
+  test("comes back as it went in", async () => {
+    await fc.assert(
       fc.property(anyReply, (reply) => {
         expect(roundTrip(reply)).toEqual(reply);
       }),
@@ -92,8 +92,8 @@ describe("malformed bytes are refused", () => {
     );
   });
 
-  test("any bytes give a reply or a CodecError", () => {
-    fc.assert(
+  test("any bytes give a reply or a CodecError", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (noise) => {
         expect(thrown(() => decodeReply(new ByteReader(noise))) ?? new CodecError("")).toBeInstanceOf(
           CodecError,

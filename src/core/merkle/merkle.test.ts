@@ -24,9 +24,9 @@ const sets = fc
 const all = (tree: MerkleTree) => Array.from({ length: tree.nodes }, (_, node) => tree.hashOf(node));
 
 describe("the tree", () => {
-  test("after any updates, it equals a tree built from the current contents", () => {
+  test("after any updates, it equals a tree built from the current contents", async () => {
     const change = fc.tuple(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 0, max: 3 }));
-    fc.assert(
+    await fc.assert(
       fc.property(shapes, fc.array(change, { maxLength: 60 }), (shape, changes) => {
         const tree = new MerkleTree(shape);
         const now = new Map<string, number>();
@@ -47,8 +47,8 @@ describe("the tree", () => {
     );
   });
 
-  test("a node is the XOR of its children, and every node but the root is a child of one", () => {
-    fc.assert(
+  test("a node is the XOR of its children, and every node but the root is a child of one", async () => {
+    await fc.assert(
       fc.property(shapes, sets, (shape, versions) => {
         const tree = treeOf(shape, versions);
         const seen = [0];
@@ -104,8 +104,8 @@ describe("the tree", () => {
 });
 
 describe("the comparison", () => {
-  test("finds the leaves that differ, all of them and no others, in batches of any size", () => {
-    fc.assert(
+  test("finds the leaves that differ, all of them and no others, in batches of any size", async () => {
+    await fc.assert(
       fc.property(shapes, sets, sets, fc.integer({ min: 1, max: 9 }), (shape, a, b, maxFamilies) => {
         const [left, right] = [treeOf(shape, a), treeOf(shape, b)];
         const found = compareTrees(left, right, maxFamilies);
@@ -118,9 +118,9 @@ describe("the comparison", () => {
     );
   });
 
-  test("costs in proportion to the difference, not to the set", () => {
+  test("costs in proportion to the difference, not to the set", async () => {
     const shape = { fanout: 16, depth: 3, seed: 3 };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.integer({ min: 0, max: 1999 }), { maxLength: 20 }), (changed) => {
         const a = new Map(Array.from({ length: 2000 }, (_, key) => [`key:${key}`, 1]));
         const b = new Map(a);
@@ -133,9 +133,9 @@ describe("the comparison", () => {
     );
   });
 
-  test("two replicas that exchange what is in the found leaves are the same afterwards", () => {
+  test("two replicas that exchange what is in the found leaves are the same afterwards", async () => {
     const shape = { fanout: 4, depth: 3, seed: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(sets, sets, (a, b) => {
         const [left, right] = [treeOf(shape, a), treeOf(shape, b)];
         const leaves = new Set(compareTrees(left, right).leaves);
@@ -217,7 +217,7 @@ describe("as bytes", () => {
   test.each([
     ["families", (reader: ByteReader, writer: ByteWriter) => writeFamilies(writer, readFamilies(reader))],
     ["numbers", (reader: ByteReader, writer: ByteWriter) => writeAscending(writer, readAscending(reader))],
-  ])("any bytes are %s or a codec error", (_, readAndWrite) => {
+  ])("any bytes are %s or a codec error", async (_, readAndWrite) => {
     // Bytes that are read are those that would be written, but for varints that are longer than they need be.
     const surplus = (bytes: Uint8Array): number => {
       const reader = new ByteReader(bytes);
@@ -230,7 +230,7 @@ describe("as bytes", () => {
         throw error;
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 3 }), fc.uint8Array({ maxLength: 60 }), (count, rest) => {
         expect(surplus(Uint8Array.from([count, 2, ...rest]))).toBeGreaterThanOrEqual(0);
       }),

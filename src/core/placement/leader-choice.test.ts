@@ -96,10 +96,10 @@ describe("distances", () => {
   });
 });
 
-test("the choice is stable: with the same traffic, the new leader chooses itself", () => {
+test("the choice is stable: with the same traffic, the new leader chooses itself", async () => {
   const rate = fc.integer({ min: 0, max: 20 });
   const preferred = fc.constantFrom(n1, n2, n3);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(rate, rate, rate), preferred, (rates, preferred) => {
       const first = chooseLeader(view(rates, { preferred }));
       if (first.node === n1) return;

@@ -60,8 +60,8 @@ const items = fc
   .map((all) => all.sort((a, b) => (a.key < b.key ? -1 : 1)));
 
 describe("ranges", () => {
-  test("converge within the size and load limits, without tiny ranges", () => {
-    fc.assert(
+  test("converge within the size and load limits, without tiny ranges", async () => {
+    await fc.assert(
       fc.property(items, fc.array(fc.integer({ min: 1, max: 999 }), { maxLength: 20 }), (all, cuts) => {
         let starts = [...new Set(["", ...cuts.map((cut) => String(cut).padStart(3, "0"))])].sort();
         let rounds = 0;

@@ -44,9 +44,9 @@ function reshard(
   }
 }
 
-test("any series of shard counts ends with even shares, and moves no slot needlessly", () => {
+test("any series of shard counts ends with even shares, and moves no slot needlessly", async () => {
   const number = fc.integer({ min: 1, max: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       number,
       fc.array(number, { maxLength: 4 }),
@@ -75,9 +75,9 @@ test("growing from one shard gives the layout of a keyspace created at that size
   expect(reshard(firstSlotLayout(1), 8, 500).layout.ranges).toEqual(firstSlotLayout(8).ranges);
 });
 
-test("a key has one slot, as bytes and as text", () => {
+test("a key has one slot, as bytes and as text", async () => {
   const key = fc.array(fc.constantFrom(0x7b, 0x7d, 0x61, 0xff, 0)).map((bytes) => Uint8Array.from(bytes));
-  fc.assert(
+  await fc.assert(
     fc.property(key, (bytes) => hashSlotOfText(binaryString(bytes)) === hashSlot(bytes)),
     tries(200),
   );

@@ -24,8 +24,8 @@ const SCHEMES: readonly { name: string; owners: Owners }[] = [
 ];
 
 describe.each(SCHEMES)("$name", ({ owners }) => {
-  test("a node that joins takes keys over, and none moves between the others", () => {
-    fc.assert(
+  test("a node that joins takes keys over, and none moves between the others", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 12 }), fc.integer({ min: 1, max: 4 }), (count, replicas) => {
         const joined = nodeId(count + 1);
         const before = owners(equal(count), replicas);
@@ -104,8 +104,8 @@ describe("hop by hop", () => {
     }
   };
 
-  test("routing from any node finds the same owner as the full ring", () => {
-    fc.assert(
+  test("routing from any node finds the same owner as the full ring", async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 20 }),
         fc.integer({ min: 1, max: 4 }),

@@ -31,8 +31,8 @@ describe("choosing voters", () => {
     expect(votersOf("")).toEqual([]);
   });
 
-  test("with three zones or more, any one of them may be lost", () => {
-    fc.assert(
+  test("with three zones or more, any one of them may be lost", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom("a", "b", "c", "d", "e", "f"), { maxLength: 14 }), (zones) => {
         fc.pre(new Set(zones).size >= 3);
         const voters = votersOf(zones.join(""));

@@ -20,8 +20,8 @@ test("replicas go to different zones, in the order of the list", () => {
   expect(chooseReplicas(list("aab"), 3)).toEqual([1, 3, 2]);
 });
 
-test("no zone has two more than another that has nodes left", () => {
-  fc.assert(
+test("no zone has two more than another that has nodes left", async () => {
+  await fc.assert(
     fc.property(lists, fc.integer({ min: 0, max: 6 }), (located, replicas) => {
       const chosen = chooseReplicas(located, replicas);
       expect(new Set(chosen).size).toBe(Math.min(replicas, located.length));

@@ -11,7 +11,7 @@ export function isZonedTime(text: string): boolean {
 /** Why `Intl` may take this name for another zone than its author, as the rest of a sentence about it; or null. */
 export function zoneAmbiguity(name: string): string | null {
   // To `Intl`, BST is Bangladesh, and EST has no summer time while PST has. Etc/GMT+5 is behind UTC, while +05:00 is
-  // ahead of it, and unknown to Node.js 20.
+  // ahead of it.
   return /^(?!utc|gmt)[a-z]{3}$|[+\u2212-]\d/i.test(name)
     ? "is ambiguous: name a place, such as Europe/Berlin, or UTC"
     : null;

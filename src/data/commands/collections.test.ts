@@ -280,8 +280,8 @@ describe("hashes and sets against plain models", () => {
     }
   }
 
-  test("sets", () => {
-    fc.assert(
+  test("sets", async () => {
+    await fc.assert(
       fc.property(fc.array(setStep, { maxLength: 40 }), (steps) => {
         const shard = new Shard();
         const model = new Map<string, Set<string>>();
@@ -341,8 +341,8 @@ describe("hashes and sets against plain models", () => {
     }
   }
 
-  test("hashes", () => {
-    fc.assert(
+  test("hashes", async () => {
+    await fc.assert(
       fc.property(fc.array(hashStep, { maxLength: 40 }), (steps) => {
         const shard = new Shard();
         const model = new Map<string, Map<string, string>>();

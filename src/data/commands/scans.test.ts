@@ -21,8 +21,8 @@ function walk(
 }
 
 describe("scans", () => {
-  test("find every key once, in steps of any size", () => {
-    fc.assert(
+  test("find every key once, in steps of any size", async () => {
+    await fc.assert(
       fc.property(
         fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 30 }),
         fc.integer({ min: 1, max: 40 }),

@@ -26,8 +26,8 @@ function says(reply: Plain, what: string): boolean {
   );
 }
 
-test("every command that is not refused is total, and answers what `validate` refuses with the same words", () => {
-  fc.assert(
+test("every command that is not refused is total, and answers what `validate` refuses with the same words", async () => {
+  await fc.assert(
     fc.property(fc.array(anything, { maxLength: 25 }), (commands) => {
       const replica = new Replica(1);
       for (const [name, args] of commands) {
@@ -59,8 +59,8 @@ const INCOMPARABLE = new Set([
 
 test.each(["siblings", "timestamps"] as const)(
   "%s: a lone replica answers as an ordered keyspace does",
-  (conflicts) => {
-    fc.assert(
+  async (conflicts) => {
+    await fc.assert(
       fc.property(fc.array(anything, { maxLength: 40 }), (commands) => {
         const [replica] = threeReplicas(conflicts);
         const shard = new Shard();
@@ -80,7 +80,7 @@ test.each(["siblings", "timestamps"] as const)(
   },
 );
 
-test("alone, a sorted set answers as an ordered one does", () => {
+test("alone, a sorted set answers as an ordered one does", async () => {
   const of = fc.constantFrom<string[]>;
   const [member, score, rank] = [
     of("a", "b", "c", "", "\xff"),
@@ -98,7 +98,7 @@ test("alone, a sorted set answers as an ordered one does", () => {
     fc.tuple(of("zlexcount l", "zrangebylex l", "zrevrangebylex l", "zremrangebylex l"), lex, lex),
     fc.tuple(of("zcard z", "type z", "del z", "get z", "set l 1", "del l")),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { minLength: 60 }), (commands) => {
       const [replica, shard] = [new Replica(1), new Shard()];
       for (const pieces of commands) {

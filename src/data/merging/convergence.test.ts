@@ -183,8 +183,8 @@ class Story {
 
 test.each(CONFLICTS.filter((conflicts) => conflicts !== "latest"))(
   "%s: replicas converge despite lost, late and duplicate deltas and restarts",
-  (conflicts) => {
-    fc.assert(
+  async (conflicts) => {
+    await fc.assert(
       fc.property(steps, (script) => {
         const story = new Story(conflicts);
         for (const step of script) story.take(step);
@@ -238,8 +238,8 @@ function stateOf(delta: Uint8Array): typeof states.bottom {
   return { context, store: new Map(written.map((one) => [one.address, one.store])) };
 }
 
-test("deltas of one replica that are sent as one are their join", () => {
-  fc.assert(
+test("deltas of one replica that are sent as one are their join", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(write, delivery), { maxLength: 40 }), fc.nat(10), (script, from) => {
       const story = new Story();
       for (const step of script) story.take(step);
@@ -253,8 +253,8 @@ test("deltas of one replica that are sent as one are their join", () => {
   );
 });
 
-test("a replica holds the join of the deltas that it had, whatever their order", () => {
-  fc.assert(
+test("a replica holds the join of the deltas that it had, whatever their order", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(write, delivery), { maxLength: 40 }), (script) => {
       const story = new Story();
       const oracle = story.replicas.map(() => states.bottom);
@@ -291,8 +291,8 @@ test("a replica holds the join of the deltas that it had, whatever their order",
   );
 });
 
-test("a log repeated from any state that was stored gives the same bytes and replies", () => {
-  fc.assert(
+test("a log repeated from any state that was stored gives the same bytes and replies", async () => {
+  await fc.assert(
     fc.property(steps, fc.nat(30), fc.constantFrom(...CONFLICTS), (script, at, conflicts) => {
       const story = new Story(conflicts);
       const early = script.slice(0, at);
@@ -317,68 +317,76 @@ test.each([
   ["min", Math.min],
 ] as const)(
   "a %s register never goes back at any replica, and ends as the join of all writes",
-  (conflicts, best) => {
+  async (conflicts, best) => {
     const join = (a: number | null, b: number | null): number | null =>
       a === null || b === null ? (a ?? b) : best(a, b);
-    fc.assert(
-      fc.property(steps, fc.infiniteStream(fc.integer({ min: -30, max: 30 })), (script, numbers) => {
-        const story = new Story(conflicts);
-        const shown = (): (number | null)[] =>
-          story.replicas.map((one) => JSON.parse(one.run("GET", "a") as string) as number | null);
-        let all: number | null = null;
-        for (const step of script) {
-          const before = shown();
-          if (step.do === "write") {
-            const value = Number(numbers.next().value) / 2;
-            story.replicas[step.at]!.run("SET", "a", value);
-            all = join(all, value);
-          } else story.take(step);
-          expect(shown().map((now, at) => join(before[at]!, now))).toEqual(shown());
-        }
-        story.heal();
-        expect(shown()).toEqual([all, all, all]);
-      }),
+    await fc.assert(
+      fc.property(
+        steps,
+        fc.iterator(fc.integer({ min: -30, max: 30 }), { minLength: Infinity }),
+        (script, numbers) => {
+          const story = new Story(conflicts);
+          const shown = (): (number | null)[] =>
+            story.replicas.map((one) => JSON.parse(one.run("GET", "a") as string) as number | null);
+          let all: number | null = null;
+          for (const step of script) {
+            const before = shown();
+            if (step.do === "write") {
+              const value = Number(numbers.next().value) / 2;
+              story.replicas[step.at]!.run("SET", "a", value);
+              all = join(all, value);
+            } else story.take(step);
+            expect(shown().map((now, at) => join(before[at]!, now))).toEqual(shown());
+          }
+          story.heal();
+          expect(shown()).toEqual([all, all, all]);
+        },
+      ),
       tries(10, 300),
     );
   },
 );
 
-test("a set decided by timestamps ends as its model does, and stays so once its tombstones are gone", () => {
-  fc.assert(
-    fc.property(steps, fc.infiniteStream(fc.tuple(fc.boolean(), parts)), (script, changes) => {
-      const story = new Story("timestamps");
-      // Each write has a later stamp than all before it, so the model is a plain set.
-      const model = new Set<string>();
-      let wall = story.replicas[0]!.time;
-      for (const step of script) {
-        if (step.do === "write") {
-          const [adds, member] = changes.next().value as [boolean, string];
-          const one = story.replicas[step.at]!;
-          one.time = ++wall;
-          one.run(adds ? "SADD" : "SREM", "a", member);
-          if (adds) model.add(member);
-          else model.delete(member);
-        } else story.take(step);
-      }
-      const members = [...model].sort();
-      for (const later of [0, TOMBSTONE_MS]) {
-        story.replicas[0]!.time += later;
-        story.heal();
-        for (const one of story.replicas) {
-          for (const from of [0, 1, 2]) for (const delta of story.sent(from)) one.merge(delta);
-          expect(one.run(".sscan", "a", "", 10, "*")).toEqual([null, members]);
+test("a set decided by timestamps ends as its model does, and stays so once its tombstones are gone", async () => {
+  await fc.assert(
+    fc.property(
+      steps,
+      fc.iterator(fc.tuple(fc.boolean(), parts), { minLength: Infinity }),
+      (script, changes) => {
+        const story = new Story("timestamps");
+        // Each write has a later stamp than all before it, so the model is a plain set.
+        const model = new Set<string>();
+        let wall = story.replicas[0]!.time;
+        for (const step of script) {
+          if (step.do === "write") {
+            const [adds, member] = changes.next().value as [boolean, string];
+            const one = story.replicas[step.at]!;
+            one.time = ++wall;
+            one.run(adds ? "SADD" : "SREM", "a", member);
+            if (adds) model.add(member);
+            else model.delete(member);
+          } else story.take(step);
         }
-      }
-      for (const one of story.replicas) expect(Object.keys(one.items())).toHaveLength(members.length);
-      checkRecords(story.replicas[0]!);
-    }),
+        const members = [...model].sort();
+        for (const later of [0, TOMBSTONE_MS]) {
+          story.replicas[0]!.time += later;
+          story.heal();
+          for (const one of story.replicas) {
+            for (const from of [0, 1, 2]) for (const delta of story.sent(from)) one.merge(delta);
+            expect(one.run(".sscan", "a", "", 10, "*")).toEqual([null, members]);
+          }
+        }
+        for (const one of story.replicas) expect(Object.keys(one.items())).toHaveLength(members.length);
+        checkRecords(story.replicas[0]!);
+      },
+    ),
     tries(10, 300),
   );
 });
 
-test("a counter ends as the sum of the increments that no deletion has seen", () => {
-  fc.assert(
-    fc.property(steps, fc.infiniteStream(fc.nat(2)), (script, choices) => {
+test("a counter ends as the sum of the increments that no deletion has seen", async () => {
+  await fc.assert(
+    fc.property(steps, fc.iterator(fc.nat(2), { minLength: Infinity }), (script, choices) => {
       const story = new Story("latest");
       // Each increment adds a bit of its own, so a value tells which of them it includes.
       const bitsAt = (at: number): bigint =>
@@ -402,10 +410,10 @@ test("a counter ends as the sum of the increments that no deletion has seen", ()
   );
 });
 
-test("one string converges under expiries and removals while its replicas are upgraded one by one", () => {
+test("one string converges under expiries and removals while its replicas are upgraded one by one", async () => {
   const lines = fc.constantFrom("SET a 5", "INCR a", "DEL a", "PEXPIRE a 60", "PEXPIRE a 900", "PERSIST a");
-  fc.assert(
-    fc.property(steps, fc.infiniteStream(lines), (script, commands) => {
+  await fc.assert(
+    fc.property(steps, fc.iterator(lines, { minLength: Infinity }), (script, commands) => {
       const story = new Story("latest");
       for (const [index, step] of script.entries()) {
         for (const [at, one] of story.replicas.entries())
@@ -421,10 +429,10 @@ test("one string converges under expiries and removals while its replicas are up
   );
 });
 
-test("no change of an expiry brings back a value that a deletion has seen", () => {
+test("no change of an expiry brings back a value that a deletion has seen", async () => {
   const lines = fc.constantFrom("DEL a", "PEXPIRE a 60", "PEXPIRE a 900", "PERSIST a", ".expire");
-  fc.assert(
-    fc.property(steps, fc.infiniteStream(lines), (script, commands) => {
+  await fc.assert(
+    fc.property(steps, fc.iterator(lines, { minLength: Infinity }), (script, commands) => {
       const story = new Story("latest");
       story.replicas[0]!.run("SET", "a", "v", "PX", 50);
       story.heal();
@@ -455,11 +463,11 @@ const skews = fc.tuple(fc.nat(150), fc.nat(150), fc.nat(150));
 
 test.each(Object.entries(LIMITERS))(
   "INCR, and EXPIRE %s, leaves no counter without an expiry",
-  (_, expiryAfter) => {
-    fc.assert(
+  async (_, expiryAfter) => {
+    await fc.assert(
       fc.property(
         steps,
-        fc.infiniteStream(fc.nat(5)),
+        fc.iterator(fc.nat(5), { minLength: Infinity }),
         fc.oneof(fc.constant([0, 0, 0]), skews),
         (script, choices, ahead) => {
           const story = new Story("latest");
@@ -503,8 +511,8 @@ test.each([
   ["SET", [["SET", 0, "PX", WINDOW_MS]]],
 ] as const)(
   "a window that began with %s takes its increments with it, and leaves those of the next",
-  (_, opening) => {
-    fc.assert(
+  async (_, opening) => {
+    await fc.assert(
       fc.property(steps, steps, (during, later) => {
         const story = new Story("latest");
         const [first, second] = story.replicas as [Replica, Replica];

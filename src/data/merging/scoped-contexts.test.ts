@@ -63,8 +63,8 @@ const step = fc.record({
 });
 
 /** Each member is added once, with a name of its own: so that it is known for sure who has removed it. */
-test("property: removals learned by read repair hold, however late deltas arrive", () => {
-  fc.assert(
+test("property: removals learned by read repair hold, however late deltas arrive", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (script) => {
       let replicas = [new Replica(1), new Replica(2), new Replica(3)];
       const sent: Uint8Array[] = [];

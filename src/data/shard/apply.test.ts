@@ -211,8 +211,8 @@ describe("replicas", () => {
     return leader;
   }
 
-  test("that apply the same batches hold the same records and give the same replies", () => {
-    fc.assert(
+  test("that apply the same batches hold the same records and give the same replies", async () => {
+    await fc.assert(
       fc.property(batches, (history) => {
         const leader = lead(history);
         const [a, b] = [new Shard(), new Shard()];
@@ -224,8 +224,8 @@ describe("replicas", () => {
     );
   });
 
-  test("that start from a snapshot in the middle end up the same", () => {
-    fc.assert(
+  test("that start from a snapshot in the middle end up the same", async () => {
+    await fc.assert(
       fc.property(batches, fc.nat(25), (history, cut) => {
         const leader = lead(history);
         const follower = new Shard();

@@ -43,8 +43,8 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
 );
 
 describe("a batch", () => {
-  test("comes back as it went in", () => {
-    fc.assert(
+  test("comes back as it went in", async () => {
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 20 }), (operations) => {
         const builder = new BatchBuilder();
         for (const each of operations) builder.add(each);
@@ -84,8 +84,8 @@ describe("a batch", () => {
     expect(first).toMatchObject({ args: [bytes("key")] });
   });
 
-  test("a single operation round-trips too", () => {
-    fc.assert(
+  test("a single operation round-trips too", async () => {
+    await fc.assert(
       fc.property(operation, (each) => {
         const writer = new ByteWriter();
         encodeOperation(writer, each);
@@ -136,8 +136,8 @@ describe("a malformed batch is refused", () => {
     expect(() => decodeBatch(changed(1, 0xff))).toThrow("is not a whole number");
   });
 
-  test("any bytes give a batch or a CodecError", () => {
-    fc.assert(
+  test("any bytes give a batch or a CodecError", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(60), (noise, at) => {
         const mixed = payload();
         mixed.set(noise.subarray(0, Math.max(0, mixed.length - at)), Math.min(at, mixed.length));

@@ -31,8 +31,8 @@ describe("every command", () => {
     .tuple(fc.constantFrom(...allCommands.map(({ name }) => name)), fc.array(word, { maxLength: 7 }))
     .filter(([name, args]) => admitsArguments(findCommand(name)!.arity, args.length));
 
-  test("is total, and answers what `validate` refuses with the same words when it is run nevertheless", () => {
-    fc.assert(
+  test("is total, and answers what `validate` refuses with the same words when it is run nevertheless", async () => {
+    await fc.assert(
       fc.property(fc.array(anything, { maxLength: 25 }), (commands) => {
         const shard = new Shard();
         for (const [name, args] of commands) {

@@ -13,10 +13,9 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { holdDirectory, lockDirectory } from "./directory.ts";
 
 let root: string;
@@ -98,25 +97,12 @@ test("a node of an earlier version is found by its open store, which stays as it
   expect(readdirSync(root, { recursive: true })).toEqual(files);
 });
 
-test("without the flock program, the lock is held by a socket at Node.js 20's address", async () => {
+test("without the flock program, the lock is held by a socket at the address that 1.4.0 uses on Node.js 20", async () => {
   vi.stubEnv("PATH", "/nowhere");
   const lock = await lockDirectory(root).finally(() => vi.unstubAllEnvs());
   await expect(lockDirectory(root)).rejects.toMatchObject({ kind: "locked" });
   const { dev, ino } = statSync(root, { bigint: true });
   expect(readFileSync("/proc/net/unix", "latin1")).toContain(`@kvorum-${dev}-${ino}`.padEnd(108, "@"));
-  await lock.release();
-});
-
-test("the directory is locked on Node.js 22.2, which refuses an address that ends with zeros", async () => {
-  onTestFinished(() => void vi.restoreAllMocks());
-  vi.spyOn(process, "versions", "get").mockReturnValue({ ...process.versions, node: "22.2.0" });
-  const listen = vi.spyOn(Server.prototype, "listen").mockImplementationOnce(function (this: Server) {
-    this.emit("error", Object.assign(new Error("listen EINVAL"), { code: "EINVAL" }));
-    return this;
-  });
-  const lock = await lockDirectory(root);
-  expect(listen.mock.calls[0]![0]).toMatchObject({ path: expect.stringMatching(/\0$/) });
-  await expect(lockDirectory(root)).rejects.toMatchObject({ kind: "locked" });
   await lock.release();
 });
 

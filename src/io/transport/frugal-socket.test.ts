@@ -36,7 +36,7 @@ test("data arrives in chunks that later reads do not overwrite, and half-close w
   const { client, socket, accepted } = await pair();
   expect(socket).not.toBe(accepted);
   const chunks: Uint8Array[] = [];
-  socket.on("data", (chunk) => chunks.push(chunk));
+  socket.on("data", (chunk: Buffer) => chunks.push(chunk));
   const sent = randomBytes(300_000);
   const parts = [1, 5, 191, 192, 193, 1024, 1025, 70_000, 200_000];
   let at = 0;
@@ -50,7 +50,7 @@ test("data arrives in chunks that later reads do not overwrite, and half-close w
   expect(Buffer.concat(chunks).equals(sent)).toBe(true);
 
   const reply: Uint8Array[] = [];
-  client.on("data", (chunk) => reply.push(chunk));
+  client.on("data", (chunk: Buffer) => reply.push(chunk));
   socket.end("so long");
   await ended(client);
   expect(Buffer.concat(reply).toString()).toBe("so long");

@@ -16,7 +16,7 @@ test("the heap may grow by a fixed number of bytes, within V8's own bounds", () 
 test("the growth flag is set at once, and updated as the heap changes, until stopped", () => {
   vi.useFakeTimers();
   const setFlag = vi.fn<(flag: string) => void>();
-  const room = keepGarbageRoom([], setFlag, Infinity, "20.20.0");
+  const room = keepGarbageRoom([], setFlag, 128 * MIB);
   expect(setFlag).toHaveBeenCalledTimes(1);
   expect(setFlag.mock.calls[0]![0]).toMatch(/^--heap-growing-percent=\d+$/);
   vi.advanceTimersByTime(10_000);
@@ -38,9 +38,9 @@ test.each(["--heap-growing-percent=50", "--heap_growing_percent=50", "--inspect 
 );
 
 test.each([
-  ["24.0.0", Infinity, true],
-  ["24.0.0", 128 * MIB, false],
-  ["22.12.0", Infinity, false],
+  ["26.0.0", Infinity, true],
+  ["26.0.0", 128 * MIB, false],
+  ["28.0.0", Infinity, false],
 ])("on Node %s with room for %d bytes, buffers count as heap: %s", (version, maxRoomBytes, counts) => {
   const flags: string[] = [];
   keepGarbageRoom([], (flag) => flags.push(flag), maxRoomBytes, version).stop();

@@ -20,7 +20,7 @@ const MAX_PERCENT = 400;
 const PERIOD_MS = 10_000;
 const FLAG = "--heap-growing-percent";
 /**
- * V8 also collects fully for every 64 MiB of new array buffers, whatever the headroom. With this flag of Node 24,
+ * V8 also collects fully for every 64 MiB of new array buffers, whatever the headroom. With this flag,
  * buffers count as part of the heap instead, which saves a sixth of the CPU for values of 1 KiB.
  */
 const COUNT_BUFFERS = "--external-memory-accounted-in-global-limit";
@@ -43,7 +43,7 @@ export function keepGarbageRoom(
   version = process.versions.node,
 ): { stop(): void } {
   if (given.some((option) => option.replaceAll("_", "-").includes(FLAG))) return { stop: () => undefined };
-  const countsBuffers = version.startsWith("24.") && maxRoomBytes >= ROOM_WITH_BUFFERS_BYTES;
+  const countsBuffers = version.startsWith("26.") && maxRoomBytes >= ROOM_WITH_BUFFERS_BYTES;
   if (countsBuffers) setFlag(COUNT_BUFFERS);
   const adapt = (): void => {
     const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();

@@ -1,6 +1,5 @@
 /** Samples the commands for keyspaces of one shard, to tell their owners how many would cross further shards. */
 import type { RecentCommands } from "../../api/status.ts";
-import { groupBy } from "../../core/algorithms/maps.ts";
 import type { DatabaseKey } from "../../core/keys/databases.ts";
 import { keyGroupOf } from "../../core/placement/hash-slot.ts";
 import type { Clock } from "../../core/world.ts";
@@ -41,7 +40,9 @@ export class CommandSample {
     this.#untilNext = 1 + (this.#random % (2 * stride - 1));
     const isScript = calls.some(({ spec, args }) => runsAsScript(spec, args));
     const all = [...calls.flatMap(databaseKeysOf), ...watched];
-    for (const [keyspace, keys] of groupBy(all, ({ key, database }) => table.keyspaceOfKey(key, database))) {
+    for (const [keyspace, keys] of Map.groupBy(all, ({ key, database }) =>
+      table.keyspaceOfKey(key, database),
+    )) {
       if (keyspace?.shards !== 1) continue;
       const groups = new Set(keys.map(({ key }) => keyGroupOf(key)));
       const keyGroups = [Math.min(...groups), Math.max(...groups)] as const;

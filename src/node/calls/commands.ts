@@ -3,7 +3,6 @@
  * if the replies of its parts can be merged.
  */
 import { envelopeProblem } from "../../api/envelope.ts";
-import { groupBy } from "../../core/algorithms/maps.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { databaseAt } from "../../core/keys/databases.ts";
@@ -166,7 +165,7 @@ export function splitByShard(table: RoutingTable, call: DatabaseCall): readonly 
 export function partsByShard(call: DatabaseCall, groupOf: RoutingTable["groupOf"]): readonly Part[] {
   const { spec, args } = call;
   const database = databaseOfCall(call);
-  const byGroup = groupBy([...args.keys()], (at) => groupOf(args[at]!, database));
+  const byGroup = Map.groupBy([...args.keys()], (at) => groupOf(args[at]!, database));
   return [...byGroup].map(([group, positions]) => ({
     group,
     call: { spec, args: positions.map((at) => args[at]!), database },
@@ -291,7 +290,7 @@ function byKeyspace(
   { args, database }: DatabaseCall,
   keys: readonly number[],
 ): Map<CatalogKeyspace, number[]> {
-  const positions = groupBy(keys, (at) => table.keyspaceOfKey(args[at]!, databaseAt(database, at))!);
+  const positions = Map.groupBy(keys, (at) => table.keyspaceOfKey(args[at]!, databaseAt(database, at))!);
   return positions;
 }
 

@@ -1,5 +1,4 @@
 /** Parts of sentences about a cluster, which stay short however large it is. */
-import { groupBy } from "../../core/algorithms/maps.ts";
 import { plural } from "../../core/text/plural.ts";
 import { SYSTEM_KEYSPACE } from "../catalog/state.ts";
 
@@ -29,7 +28,7 @@ export const sentence = (text: string): string => (text.endsWith(".") ? text : `
 
 /** Groups items by key, so that each group can be described in one sentence. No group is empty. */
 export const alike = <T>(items: readonly T[], keyOf: (item: T) => string): (readonly [T, ...T[]])[] => [
-  ...groupBy(items, keyOf).values(),
+  ...(Map.groupBy(items, keyOf) as Map<unknown, [T, ...T[]]>).values(),
 ];
 
 export function roughly(milliseconds: number): string {

@@ -8,7 +8,6 @@
  * A key whose version is the same before the point and after its read was read as it was at the point. The version
  * of an absent key changes too if it comes and goes (src/data/RECORDS.md, "The meta").
  */
-import { groupBy } from "../../core/algorithms/maps.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { DatabaseKey } from "../../core/keys/databases.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -39,7 +38,7 @@ export function readTwice(
 ): void {
   const groupOf = ({ key, database }: DatabaseKey): GroupId | null => node.groupOfKey(key, database);
   const reads = calls.map((call, place): Read => ({ place, call, keys: databaseKeysOf(call) }));
-  const shards = [...groupBy(reads, ({ keys }) => groupOf(keys[0]!))];
+  const shards = [...Map.groupBy(reads, ({ keys }) => groupOf(keys[0]!))];
   const options = { ...given, keepsOrder: true };
   const unmetered = { ...options, unmetered: true };
   const askVersions = (own: readonly Read[], answer: ReplyCallback): void => {

@@ -145,7 +145,7 @@ test("messages with any value in any field cause no error of the gateway", () =>
       "pong",
     );
     let page = await logIn("eve");
-    for (const [type, pick, value] of fc.sample(fc.tuple(types, fc.nat(), odd), tries(150, 3_000))) {
+    for (const [type, pick, value] of await fc.sample(fc.tuple(types, fc.nat(), odd), tries(150, 3_000))) {
       if (page.isClosed) await (page = await logIn("eve")).open();
       const message = {
         ...page.request("keep", [value as never]),

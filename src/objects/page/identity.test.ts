@@ -14,7 +14,7 @@ test("parts keep their identity when they move within a list, to another contain
   expect(next.pile.get("top")!.has(last.hand[2]!)).toBe(true);
 });
 
-test("keepIdentity returns an equal value and changes neither argument, also among many equal parts", () => {
+test("keepIdentity returns an equal value and changes neither argument, also among many equal parts", async () => {
   const { tree } = fc.letrec((tie) => {
     const list = fc.array(tie("tree"), { maxLength: 3 });
     return {
@@ -28,7 +28,7 @@ test("keepIdentity returns an equal value and changes neither argument, also amo
       ),
     };
   });
-  fc.assert(
+  await fc.assert(
     fc.property(tree, tree, (a, b) => {
       const [last, next] = [[a, b], new Set([structuredClone(b), a, structuredClone(a)])];
       const before = structuredClone([last, next]);

@@ -216,7 +216,7 @@ describe("calls", () => {
       expect((await call.read()).balance).toBe(2);
       expect(() => db.accounts.get("")).toThrow("An object's name");
       await expect(db.accounts.serve({ lease: 1 } as never)).rejects.toThrow("did you mean ttl");
-      // As on Node.js 22.2.
+      // As in a browser.
       const builtins = vi.spyOn(process, "getBuiltinModule").mockReturnValue(undefined);
       const refused = db.accounts.serve();
       builtins.mockRestore();

@@ -211,7 +211,7 @@ describe("a write from a promise that an earlier call did not await", () => {
   test("fails the running call instead of the process if nothing catches the error", async () => {
     const { error, next } = await scene();
     process.emit("uncaughtExceptionMonitor", error as Error);
-    process.rawListeners("uncaughtException")[0]!(error);
+    process.rawListeners("uncaughtException")[0]!(error as Error, "uncaughtException");
     expect(await next).toMatchObject({ error: { code: "bad-request" } });
   });
 });

@@ -35,14 +35,14 @@ function update<T>(old: unknown, next: T): { view: T; text: string } {
   };
 }
 
-test("a value is unchanged after encoding and decoding", () => {
+test("a value is unchanged after encoding and decoding", async () => {
   const property = fc.property(anyValue, (value) => {
     expect(fromWire(JSON.parse(textOf(value)) as Wire)).toEqual(value);
   });
-  fc.assert(property, tries(50));
+  await fc.assert(property, tries(50));
 });
 
-test("a difference turns any value into any other, and leaves the old one as it is", () => {
+test("a difference turns any value into any other, and leaves the old one as it is", async () => {
   const lists = fc.array(anyValue, { maxLength: 8 });
   const property = fc.property(lists, lists, fc.array(fc.nat()), (old, added, picks) => {
     const before = textOf(old);
@@ -51,7 +51,7 @@ test("a difference turns any value into any other, and leaves the old one as it 
       expect(textOf(update(old, next).view)).toBe(textOf(next));
     expect(textOf(old)).toBe(before);
   });
-  fc.assert(property, tries(60, 2_000));
+  await fc.assert(property, tries(60, 2_000));
 });
 
 test("two equal members of a set are not merged when both match the same part of the old view", () => {

@@ -62,7 +62,7 @@ function watch(view: (game: Game, player: Player) => unknown) {
   };
 }
 
-test("the first view plus its differences equals a fresh view, and no difference reveals what the view hides", () => {
+test("the first view plus its differences equals a fresh view, and no difference reveals what the view hides", async () => {
   const step = fc.tuple(
     fc.constantFrom("add", "show", "show", "hide", "mark", "pin", "turn"),
     fc.nat(3),
@@ -89,7 +89,7 @@ test("the first view plus its differences equals a fresh view, and no difference
       }
     },
   );
-  fc.assert(property, tries(20, 500));
+  await fc.assert(property, tries(20, 500));
 });
 
 test("one changed field of a 1 MiB view takes under 100 bytes, and copies only its own path again", () => {

@@ -27,8 +27,8 @@ const record: fc.Arbitrary<ShippingRecord> = fc.oneof(
 describeCodec("messages", message, chainCodec.encodeMessage, chainCodec.decodeMessage);
 describeCodec("records", record, chainCodec.encodeRecord, chainCodec.decodeRecord);
 
-test("the first byte of a record names the protocol", () => {
-  fc.assert(
+test("the first byte of a record names the protocol", async () => {
+  await fc.assert(
     fc.property(record, (one) => {
       expect(joined(chainCodec.encodeRecord(one))[0]! >> 4).toBe(2);
     }),

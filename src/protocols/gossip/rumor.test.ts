@@ -357,8 +357,8 @@ const weather = fc.record({
 });
 
 /** `step` runs `check()` after every input: bounded memory and the other invariants are looked at all the time. */
-test("property: every rumor ends, nobody is infective for ever, memory is bounded, in any weather", () => {
-  fc.assert(
+test("property: every rumor ends, nobody is infective for ever, memory is bounded, in any weather", async () => {
+  await fc.assert(
     fc.property(
       options,
       weather,
@@ -383,8 +383,8 @@ test("property: every rumor ends, nobody is infective for ever, memory is bounde
   );
 });
 
-test("property: with memory enough nothing is delivered twice, nor to who began it", () => {
-  fc.assert(
+test("property: with memory enough nothing is delivered twice, nor to who began it", async () => {
+  await fc.assert(
     fc.property(options, weather, fc.integer(), (options, weather, seed) => {
       const village = new Village(6, { ...options, maxInfective: 20, maxRemembered: 20 }, chanceOf(seed));
       for (let at = 0; at < 6; at++) village.spread(at, `rumor ${at}`);
@@ -397,8 +397,8 @@ test("property: with memory enough nothing is delivered twice, nor to who began 
   );
 });
 
-test("property: sampled peers are distinct, uniform, and as many as requested", () => {
-  fc.assert(
+test("property: sampled peers are distinct, uniform, and as many as requested", async () => {
+  await fc.assert(
     fc.property(fc.nat(20), fc.nat(25), fc.integer(), (size, count, seed) => {
       const chosen = sampleBelow(size, count, chanceOf(seed));
       expect(new Set(chosen).size).toBe(Math.min(size, count));

@@ -38,8 +38,8 @@ const logs = fc
 const isPossible = (a: readonly number[], b: readonly number[]): boolean =>
   [...new Set(a)].every((term) => !b.includes(term) || a.indexOf(term) === b.indexOf(term));
 
-test("two term histories diverge at the same index as their logs", () => {
-  fc.assert(
+test("two term histories diverge at the same index as their logs", async () => {
+  await fc.assert(
     fc.property(logs, fc.nat(), fc.nat(), (all, one, other) => {
       const [a, b] = [all[one % all.length]!, all[other % all.length]!];
       fc.pre(isPossible(a, b));

@@ -92,8 +92,8 @@ describe("messages and records", () => {
     }
   });
 
-  test("any bytes are a message or a codec error", () => {
-    fc.assert(
+  test("any bytes are a message or a codec error", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 40 }), fc.uint8Array({ maxLength: 40 }), (kind, rest) => {
         const data = Uint8Array.from([kind, ...rest]);
         expect(() => decodedOrNull(gossipCodec.decodeMessage, data)).not.toThrow();

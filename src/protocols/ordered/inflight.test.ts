@@ -3,13 +3,13 @@ import { expect, test } from "vitest";
 import { Inflight } from "./inflight.ts";
 import { tries } from "../../../test/extent.ts";
 
-test("in-flight appends are counted as a plain list would, also after thousands", () => {
+test("in-flight appends are counted as a plain list would, also after thousands", async () => {
   const step = fc.oneof(
     { weight: 20, arbitrary: fc.record({ add: fc.integer({ min: 1, max: 1500 }) }) },
     { weight: 12, arbitrary: fc.record({ acknowledge: fc.double({ min: 0, max: 1, noNaN: true }) }) },
     { weight: 1, arbitrary: fc.constant({ clear: true }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {
       const inflight = new Inflight();
       let list: { last: number; bytes: number }[] = [];

@@ -48,8 +48,8 @@ test("a slice holds as much as fits, and at least one entry", () => {
   expect(log.slice(4, 1000)).toHaveLength(0);
 });
 
-test("the bytes are those of the entries, whatever comes and goes", () => {
-  fc.assert(
+test("the bytes are those of the entries, whatever comes and goes", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.constantFrom("append", "truncate", "compact", "reset"), fc.nat(50))),
       (steps) => {
@@ -68,8 +68,8 @@ test("the bytes are those of the entries, whatever comes and goes", () => {
   );
 });
 
-test("searching for a term finds its first and its last entry", () => {
-  fc.assert(
+test("searching for a term finds its first and its last entry", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(6)), fc.nat(7), (unsorted, term) => {
       const terms = unsorted.map((one) => one + 1).sort((a, b) => a - b);
       const log = logOf(terms, 100, 1);

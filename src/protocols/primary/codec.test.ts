@@ -87,8 +87,8 @@ const record: fc.Arbitrary<ShippingRecord> = fc.oneof(
 describeCodec("messages", message, primaryCodec.encodeMessage, primaryCodec.decodeMessage);
 describeCodec("records", record, primaryCodec.encodeRecord, primaryCodec.decodeRecord);
 
-test("the first byte of a record names the protocol", () => {
-  fc.assert(
+test("the first byte of a record names the protocol", async () => {
+  await fc.assert(
     fc.property(record, (one) => {
       expect(joined(primaryCodec.encodeRecord(one))[0]! >> 4).toBe(1);
     }),
@@ -96,13 +96,13 @@ test("the first byte of a record names the protocol", () => {
   );
 });
 
-test("damaged bytes are refused, or read as something else that could have been written", () => {
+test("damaged bytes are refused, or read as something else that could have been written", async () => {
   const damaged = fc.tuple(message, fc.nat(), fc.nat(255)).map(([one, at, byte]) => {
     const bytes = joined(primaryCodec.encodeMessage(one)).slice();
     bytes[at % bytes.length] = byte;
     return bytes;
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(damaged, payload), (bytes) => {
       const decoded = decodedOrNull(primaryCodec.decodeMessage, bytes);
       if (decoded === null) return;

@@ -29,10 +29,10 @@ test("one write and one read match a calculation by hand", () => {
   expect([overlapping.writeLatency(1), overlapping.consistentFrom(1)]).toEqual([6, 0]);
 });
 
-test("R + W > N: no read is stale, whatever the latencies are", () => {
+test("R + W > N: no read is stale, whatever the latencies are", async () => {
   const legs = fc.array(fc.double({ min: 0, max: 100, noNaN: true }), { minLength: 1, maxLength: 30 });
   const sizes = fc.tuple(fc.integer({ min: 1, max: 5 }), fc.nat(4), fc.nat(4));
-  fc.assert(
+  await fc.assert(
     fc.property(legs, sizes, (samples, [n, less, more]) => {
       const r = n - (less % n);
       const w = Math.min(n, n - r + 1 + (more % r));

@@ -16,8 +16,8 @@ test("a majority is more than half", () => {
   expect([1, 2, 3, 4, 5, 6, 7].map(majority)).toEqual([1, 2, 2, 3, 3, 4, 4]);
 });
 
-test("the value of a majority is the highest that a majority has reached", () => {
-  fc.assert(
+test("the value of a majority is the highest that a majority has reached", async () => {
+  await fc.assert(
     fc.property(someIds, values, (voters, matches) => {
       const value = majorityValue(voters, (id) => matches[id]!);
       const reached = (level: number): number => voters.filter((id) => matches[id]! >= level).length;
@@ -28,8 +28,8 @@ test("the value of a majority is the highest that a majority has reached", () =>
   );
 });
 
-test("a joint configuration decides what both halves decide", () => {
-  fc.assert(
+test("a joint configuration decides what both halves decide", async () => {
+  await fc.assert(
     fc.property(someIds, someIds, values, (voters, outgoing, matches) => {
       const valueOf = (id: NodeId): number => matches[id]!;
       const joint = quorumValue(configuration(voters, [], outgoing), valueOf);
@@ -39,8 +39,8 @@ test("a joint configuration decides what both halves decide", () => {
   );
 });
 
-test("two outcomes of one election never contradict: quorums of a joint configuration meet those of both halves", () => {
-  fc.assert(
+test("two outcomes of one election never contradict: quorums of a joint configuration meet those of both halves", async () => {
+  await fc.assert(
     fc.property(
       someIds,
       someIds,

@@ -50,8 +50,8 @@ const message: fc.Arbitrary<SwimMessage> = fc.oneof(
 
 describeCodec("messages", message, encodeSwimMessage, decodeSwimMessage);
 
-test("sizes are known before a message is made: exactly for records, never too little for the rest", () => {
-  fc.assert(
+test("sizes are known before a message is made: exactly for records, never too little for the rest", async () => {
+  await fc.assert(
     fc.property(message, (one) => {
       if (one.from === null) return;
       const named = "address" in one ? one.address : "replyTo" in one ? one.replyTo : null;

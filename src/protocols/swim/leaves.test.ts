@@ -28,10 +28,10 @@ const opinion = fc
   })
   .map((change) => member(1, change));
 
-test("membership state does not depend on the order of updates", () => {
+test("membership state does not depend on the order of updates", async () => {
   const fold = (opinions: readonly MemberRecord[]) =>
     opinions.reduce((held, news) => (supersedes(news, held) ? news : held));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(opinion, { minLength: 1, maxLength: 8 }), fc.nat(), (opinions, seed) => {
       expect(fold(new SimulatedRandom(seed).shuffle(opinions))).toEqual(fold(opinions));
     }),

@@ -87,8 +87,8 @@ function wrongViews(cluster: TestCluster): (readonly [id: number, view: string])
   );
 }
 
-test("once messages flow, all the living are known alive by all, and no one else is", () => {
-  fc.assert(
+test("once messages flow, all the living are known alive by all, and no one else is", async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.boolean(), schedule, (seed, plain, steps) => {
       const cluster = play(seed, plain, steps);
       calm(cluster);
@@ -106,9 +106,9 @@ test("once messages flow, all the living are known alive by all, and no one else
   );
 });
 
-test("completeness: every crash is known by all within two passes, a suspicion and its spreading", () => {
+test("completeness: every crash is known by all within two passes, a suspicion and its spreading", async () => {
   const crashes = fc.subarray([2, 3, 4, 5, 6, 7, 8, 9], { minLength: 1, maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), fc.boolean(), crashes, (seed, plain, crashed) => {
       const cluster = new TestCluster(seed, plain ? PLAIN_SWIM : {});
       cluster.startAll(9);

@@ -198,7 +198,7 @@ export class RespConnection implements MultiClient {
     this.keptLocks = new KeptLocks(server.node);
     this.#window = new Window(server.options.maxPipelinedBytes, () => this.outputBytes, server.shared.load);
     this.order = new CommandOrder(this.#window);
-    socket.on("data", (chunk) => this.#onData(chunk));
+    socket.on("data", (chunk: Buffer) => this.#onData(chunk));
     // Flush even if no reply is ready: the drained bytes make room for waiting commands.
     socket.on("drain", () => this.flush());
     socket.on("end", () => this.#onEnd());

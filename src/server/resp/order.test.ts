@@ -114,31 +114,36 @@ describe("the order of commands", () => {
     expect(pipeline.rounds()).toBe("w1");
   });
 
-  test("whenever answers come, all commands start, in order, and only those of one lane overlap", () => {
+  test("whenever answers come, all commands start, in order, and only those of one lane overlap", async () => {
     const words = fc.array(fc.constantFrom("r1", "r2", "w1", "w2", "*"), { minLength: 1, maxLength: 40 });
-    fc.assert(
-      fc.property(words, fc.infiniteStream(fc.nat(5)), fc.boolean(), (sent, choices, isClusterAware) => {
-        const pipeline = new Pipeline(sent.join(" "), isClusterAware);
-        const { probes } = pipeline;
-        const kindOf = ({ startedAs }: Probe): string => startedAs.replace("l", "w");
-        for (const [at, probe] of probes.entries())
-          probe.onStart = () => {
-            expect(probes[at - 1]?.startedAs).not.toBe("");
-            for (const other of pipeline.underWay.filter((each) => each !== probe)) {
-              expect([probe.word, other.word]).not.toContain("*");
-              const isFree = isClusterAware && other.word[1] !== probe.word[1];
-              expect(isFree || kindOf(other) === kindOf(probe)).toBe(true);
-            }
-          };
-        const unsent = [...probes];
-        while (unsent.length + pipeline.underWay.length > 0) {
-          const answered = pipeline.underWay[choices.next().value as number];
-          if (answered !== undefined) pipeline.finish(answered);
-          else if (unsent.length > 0) pipeline.order.submit(unsent.shift()!);
-          else pipeline.finish(pipeline.underWay[0]!);
-        }
-        expect(probes.every(({ isFinished }) => isFinished)).toBe(true);
-      }),
+    await fc.assert(
+      fc.property(
+        words,
+        fc.iterator(fc.nat(5), { minLength: Infinity }),
+        fc.boolean(),
+        (sent, choices, isClusterAware) => {
+          const pipeline = new Pipeline(sent.join(" "), isClusterAware);
+          const { probes } = pipeline;
+          const kindOf = ({ startedAs }: Probe): string => startedAs.replace("l", "w");
+          for (const [at, probe] of probes.entries())
+            probe.onStart = () => {
+              expect(probes[at - 1]?.startedAs).not.toBe("");
+              for (const other of pipeline.underWay.filter((each) => each !== probe)) {
+                expect([probe.word, other.word]).not.toContain("*");
+                const isFree = isClusterAware && other.word[1] !== probe.word[1];
+                expect(isFree || kindOf(other) === kindOf(probe)).toBe(true);
+              }
+            };
+          const unsent = [...probes];
+          while (unsent.length + pipeline.underWay.length > 0) {
+            const answered = pipeline.underWay[choices.next().value as number];
+            if (answered !== undefined) pipeline.finish(answered);
+            else if (unsent.length > 0) pipeline.order.submit(unsent.shift()!);
+            else pipeline.finish(pipeline.underWay[0]!);
+          }
+          expect(probes.every(({ isFinished }) => isFinished)).toBe(true);
+        },
+      ),
       tries(200),
     );
   });

@@ -36,13 +36,13 @@ function feedInPieces(parser: RequestParser, wire: string, cuts: readonly number
 }
 
 describe("the parser", () => {
-  test("reads the same commands however the stream is chunked", () => {
+  test("reads the same commands however the stream is chunked", async () => {
     const argument = fc.oneof(
       fc.string({ unit: "binary-ascii", maxLength: 12 }),
       fc.constantFrom("", "\r\n", "*1\r\n$4\r\nPING\r\n", "x".repeat(900)),
     );
     const command = fc.array(argument, { minLength: 1, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(command, { maxLength: 6 }),
         fc.array(fc.nat(5000), { maxLength: 12 }),

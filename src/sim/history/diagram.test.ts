@@ -26,8 +26,8 @@ describe("the space-time diagram", () => {
     ]);
   });
 
-  it("is never wider than 100 characters, however many operations and however long their values", () => {
-    fc.assert(
+  it("is never wider than 100 characters, however many operations and however long their values", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 60 }), fc.integer({ min: 1, max: 12 }), (count, processes) => {
         const operations = drawn(
           Array.from({ length: count }, (_, index) => [

@@ -114,7 +114,7 @@ describe("a history", () => {
     expect(complaint(text)).toContain(message);
   });
 
-  it("is read back as it was written", () => {
+  it("is read back as it was written", async () => {
     const value = fc.letrec((tie) => ({
       value: fc.oneof(
         { maxDepth: 2 },
@@ -136,7 +136,7 @@ describe("a history", () => {
       }),
       { minLength: 1 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(pairs, (operations) => {
         const events = operations.flatMap((operation, time): HistoryEvent[] => [
           { ...operation, type: "invoke", time, node: 3 },

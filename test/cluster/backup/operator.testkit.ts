@@ -26,11 +26,6 @@ export interface Command {
 /** The requests of a restore that change something. */
 const CHANGES = /^\/v1\/restore\/(close|create|clear|settle|keys|open|finish)/;
 
-function deferred(): { readonly promise: Promise<void>; readonly resolve: () => void } {
-  let resolve!: () => void;
-  return { promise: new Promise<void>((done) => (resolve = done)), resolve };
-}
-
 export class Site {
   readonly folder = mkdtempSync(join(tmpdir(), "kvorum-operator-"));
   readonly redis: Redis[] = [];
@@ -93,7 +88,11 @@ export class Site {
 
   /** Starts a command at a node. Of its requests that change something, the one numbered `holdAt` is held up. */
   async command(line: string, node = 0, holdAt = Infinity): Promise<Command> {
-    const [stalled, released, answered] = [deferred(), deferred(), deferred()];
+    const [stalled, released, answered] = [
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<void>(),
+      Promise.withResolvers<void>(),
+    ];
     let count = 0;
     const proxy = createServer((request, response) => {
       const relay = async (): Promise<void> => {

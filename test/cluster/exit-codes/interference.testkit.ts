@@ -100,7 +100,7 @@ function respProxy(port: number, judge: Judge): Server {
     let isCut = false;
     client.on("error", () => node.destroy()).on("close", () => node.destroy());
     node.on("error", () => client.destroy()).on("close", () => client.end());
-    client.on("data", (chunk) => {
+    client.on("data", (chunk: Buffer) => {
       commands.push(chunk);
       for (let command = commands.next(); command !== undefined && !isCut; command = commands.next()) {
         const words = (command as Uint8Array[]).map((word) => Buffer.from(word).toString("latin1"));
@@ -115,7 +115,7 @@ function respProxy(port: number, judge: Judge): Server {
         isCut = harm === "cut short";
       }
     });
-    node.on("data", (chunk) => {
+    node.on("data", (chunk: Buffer) => {
       replies.push(chunk);
       while (replies.next() !== undefined) unanswered--;
       const text = chunk

@@ -1,12 +1,10 @@
 /** The process that runs histories, one for each message. It is the entry of the test build. */
 import { Worker } from "node:worker_threads";
-import { optimiseLightly } from "../../../src/sim/campaign/light-optimising.ts";
 import { cpuTimeMs } from "./cpu-time.ts";
 import type { History, Outcome, Request } from "./history.ts";
 import { missingSafeguardOf, runScenario } from "./scenarios.ts";
 import { plantedBug } from "./switch.ts";
 
-optimiseLightly();
 const watchdog = new Worker(new URL("watchdog.mjs", import.meta.url));
 watchdog.unref();
 

@@ -39,7 +39,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** Node 20 has no WebSocket, and none lets a program say from which page it comes. */
+/** The built-in WebSocket does not let a program say from which page it comes. */
 function from(origin: string | null, host?: string): void {
   class Page extends WebSocket {
     constructor(address: string, protocols: string[]) {

@@ -1,7 +1,6 @@
 /** What Kvorum does to the real process that it runs in: to its unhandled errors, and to its end. */
 import { execFile } from "node:child_process";
-import { describe, expect, test } from "vitest";
-import { DEFAULT_NODE, lacks, pathOf } from "../../requirements.ts";
+import { expect, test } from "vitest";
 import { ROOT } from "../../runner/imports.ts";
 import { PASSWORD, served as realNode } from "../queues/served.testkit.ts";
 
@@ -59,14 +58,9 @@ const SURVIVED = [
   "onError second",
 ];
 
-describe.each([undefined, "node22", "node24"] as const)("runtime %s", (runtime) => {
-  test.skipIf(lacks(...(runtime ? [runtime] : [])))(
-    "survives the rejections of methods, and no others",
-    async () => {
-      const { stderr, ...ended } = await run(runtime ? pathOf(runtime) : DEFAULT_NODE, REJECTIONS);
-      expect(ended, `stderr: ${stderr}`).toEqual({ code: 1, lines: [...SURVIVED, "unhandledRejection own"] });
-    },
-  );
+test("a server survives the rejections of methods, and no others", async () => {
+  const { stderr, ...ended } = await run(process.execPath, REJECTIONS);
+  expect(ended, `stderr: ${stderr}`).toEqual({ code: 1, lines: [...SURVIVED, "unhandledRejection own"] });
 });
 
 test("the program's own rejections follow --unhandled-rejections", async () => {

@@ -39,7 +39,7 @@ class Everything {
 const definition = new Definition(Everything, {}, { replicated: false });
 const stored = (...parts: unknown[]): string => JSON.stringify({ format: 1, parts });
 
-test("a snapshot, with and without patches, reads as the state does", () => {
+test("a snapshot, with and without patches, reads as the state does", async () => {
   const steps = fc.array(fc.tuple(fc.nat(12), fc.nat(3)), { maxLength: 30, size: "max" });
   const property = fc.property(steps, (calls) => {
     const state = ObjectState.create(definition, "it");
@@ -57,7 +57,7 @@ test("a snapshot, with and without patches, reads as the state does", () => {
       expected,
     ]);
   });
-  fc.assert(property, tries(50));
+  await fc.assert(property, tries(50));
 });
 
 test("crafted state that would be slow to decode is refused as malformed", () => {

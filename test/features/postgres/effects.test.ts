@@ -10,7 +10,6 @@ import { join } from "node:path";
 import type { PoolClient } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
-import { deferred } from "../../../src/client/calls/batcher.ts";
 import { lock as locks, queue } from "../../../src/entries/client.ts";
 import { Fences, Inbox, Outbox } from "../../../src/entries/postgres.ts";
 import { extent } from "../../extent.ts";
@@ -29,7 +28,7 @@ const write = (n: unknown) => async (sql: PoolClient) => {
 
 /** An effect that has written, and goes on when it is told to. */
 function held(n: number) {
-  const [reached, end] = [deferred<void>(), deferred<"commits" | "throws">()];
+  const [reached, end] = [Promise.withResolvers<void>(), Promise.withResolvers<"commits" | "throws">()];
   const effect = async (sql: PoolClient): Promise<number> => {
     await write(n)(sql);
     reached.resolve();

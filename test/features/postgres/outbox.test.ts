@@ -3,7 +3,6 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { Pool, type QueryConfig } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { deferred } from "../../../src/client/calls/batcher.ts";
 import type { Destination } from "../../../src/client/postgres/delivery.ts";
 import { OutboxTables } from "../../../src/client/postgres/outbox-tables.ts";
 import { TableNames } from "../../../src/client/postgres/sql.ts";
@@ -33,7 +32,7 @@ async function emptied(outbox: Outbox): Promise<void> {
 
 /** Its user stalls at one step, of which there is one before and one after each statement. */
 function stalling(pool: Pool, at: number) {
-  const [stalled, resumed] = [deferred<void>(), deferred<void>()];
+  const [stalled, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   let steps = 0;
   const step = async (): Promise<void> => {
     if (steps++ !== at) return;

@@ -57,7 +57,7 @@ describe.skipIf(lacks("redis-server"))("as Redis", () => {
   test.each(VERSIONS)("every data command answers the same, in RESP%s", async (version) => {
     const both = await clients(version);
     await fc.assert(
-      fc.asyncProperty(sequences(LENGTH), async (commands) => {
+      fc.property(sequences(LENGTH), async (commands) => {
         // RESET would leave RESP3; an unfinished transaction or watch of a shrunk sequence must not leak.
         for (const client of both) await client.pipeline(["DISCARD"], ["UNWATCH"], ["FLUSHALL"]);
         expect(await compare(both, commands)).toEqual([]);

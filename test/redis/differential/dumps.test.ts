@@ -183,7 +183,7 @@ describe.skipIf(lacks("redis-server"))("dumps of Redis", () => {
     const bodies = [...BODIES, ...Array<string>(20).fill((await streamDump(3)).slice(0, -10))];
     for (const [write, values] of CASES)
       if (values.length < 50) bodies.push((await dumpOf(write, values)).slice(0, -10));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...bodies), fc.nat(), fc.nat(255), (body, place, byte) => {
         const damaged = binaryBytes(body).map((old, at) => (at === place % body.length ? byte : old));
         const shard = new Shard();

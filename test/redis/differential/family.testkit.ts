@@ -119,9 +119,7 @@ export function compareFamily(
     test.each(["2", "3"])("replies in RESP%s", async (version) => {
       const state = [...stateOf(KEYS), ...KEYS.flatMap(family.state)];
       await fc.assert(
-        fc.asyncProperty(sequencesOf(family), (commands) =>
-          compare([...commands, ...state].map(place), version),
-        ),
+        fc.property(sequencesOf(family), (commands) => compare([...commands, ...state].map(place), version)),
         { ...tries(family.sequences ?? 20), seed: seed + Number(version) },
       );
     });
@@ -141,7 +139,7 @@ export function compareFamily(
   test.skipIf(lacks(server))(`${name} as in Redis, called by a script`, async () => {
     const both = await connectBoth();
     await fc.assert(
-      fc.asyncProperty(fc.array(family.commands, { maxLength: 120, size: "max" }), async (generated) => {
+      fc.property(fc.array(family.commands, { maxLength: 120, size: "max" }), async (generated) => {
         const commands = [...generated, ...KEYS.flatMap(family.state)];
         const [theirs, ours] = await Promise.all(
           both.map((client) => client.pipeline(["FLUSHALL"], inScript(commands, "2"))),

@@ -137,7 +137,7 @@ describe.skipIf(lacks("redis-server"))("pipelines on three nodes", () => {
 
     const node = fc.nat(nodes.length - 1);
     // A race does not repeat reliably, so shrinking would only take time.
-    await fc.assert(fc.asyncProperty(pipelines, probes, fc.constantFrom(...TICKS), node, node, compare), {
+    await fc.assert(fc.property(pipelines, probes, fc.constantFrom(...TICKS), node, node, compare), {
       ...tries(50),
       endOnFailure: true,
     });

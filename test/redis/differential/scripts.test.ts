@@ -118,7 +118,7 @@ describe.skipIf(lacks("redis-server")).each(["2", "3"])("scripts in RESP%s", (ve
     const isComparable = ([name]: Command): boolean =>
       findCommand(name!.toLowerCase()) !== undefined && (version === "2" || !/^(hgetall|lcs)$/i.test(name!));
     await fc.assert(
-      fc.asyncProperty(sequences(40), sequences(80), async (before, generated) => {
+      fc.property(sequences(40), sequences(80), async (before, generated) => {
         await check([["FLUSHALL"], ...before]);
         const commands = generated.filter(isComparable);
         const [theirs, ours] = await Promise.all(

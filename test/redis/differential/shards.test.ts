@@ -54,7 +54,7 @@ describe.skipIf(lacks("redis-server"))("over several shards as in Redis", () => 
     const both = await connectBoth();
     for (const client of both) await client.call("HELLO", version);
     await fc.assert(
-      fc.asyncProperty(generated, async (tagged) => {
+      fc.property(generated, async (tagged) => {
         const commands = [["FLUSHALL"], ...tagged, ...stateOf(KEYS), ["DBSIZE"], ["KEYS", "*"]].map(untagged);
         const [theirs, ours] = await Promise.all(both.map((client) => client.pipeline(...commands)));
         expect(differences(commands, theirs!, ours!)).toEqual([]);

@@ -172,7 +172,7 @@ describe.skipIf(lacks("redis-server"))("as in Redis", () => {
   const [a, b, c] = KEYS;
 
   test.each(["2", "3"])("scores of any size are ordered and printed, in RESP%s", async (version) => {
-    const any = fc.sample(fc.double({ noNaN: true }), { seed: 1, numRuns: 1000 });
+    const any = await fc.sample(fc.double({ noNaN: true }), { seed: 1, numRuns: 1000 });
     const ties = Array.from({ length: 1000 }, (_, i) => (2 * i + 1) * 2 ** ((i % 100) - 35));
     const scores = [...any, ...ties, 1e-4, 1e16, 1e17, 2 ** 50 + 0.25].flatMap((each, i) => [
       String(each),

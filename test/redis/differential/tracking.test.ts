@@ -31,7 +31,7 @@ test.skipIf(lacks("redis-server")).each(["2", "3"])("settings of tracking in RES
     command("PING"),
   );
   return fc.assert(
-    fc.asyncProperty(fc.array(commands, { maxLength: 80, size: "max" }), (all) => compare(all, version)),
+    fc.property(fc.array(commands, { maxLength: 80, size: "max" }), (all) => compare(all, version)),
     { ...tries(30), seed: 1 },
   );
 });

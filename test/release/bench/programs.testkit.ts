@@ -36,7 +36,6 @@ export const RUNS = {
     {
       command: "page.mjs bulk --smoke --out FOLDER --port PORT",
       prints: /restore into one node \| \d[^]*bulk: written/,
-      needs: ["node24"],
     },
     {
       command: "eviction.mjs --held 200 --requests 2000 --only allkeys-lru --seconds 0 --port PORT",

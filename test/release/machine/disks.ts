@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { CACHE, NODE_24, run, say } from "./host.ts";
+import { CACHE, NODE_FOLDER, run, say } from "./host.ts";
 
 const SYSTEM_PACKAGES =
   "linux-image-cloud-amd64,systemd-sysv,udev,dbus,kmod,dropbear,e2fsprogs,xfsprogs,curl,redis-tools," +
@@ -27,8 +27,8 @@ async function cached(name: string, inputs: readonly string[], script: string): 
   const shell = "unshare --pid --kill-child --mount-proc bash -euo pipefail -c".split(" ");
   const variables = [
     `project=${process.cwd()}`,
-    `node=${NODE_24}`,
-    `PATH=${NODE_24}/bin:${process.env["PATH"]}`,
+    `node=${NODE_FOLDER}`,
+    `PATH=${NODE_FOLDER}/bin:${process.env["PATH"]}`,
   ];
   await run(["env", ...variables, ...shell, `umask 022\n${script}`], folder);
   writeFileSync(stamp, hash);
@@ -39,9 +39,11 @@ async function cached(name: string, inputs: readonly string[], script: string): 
 async function debian(suite: string, packages: string): Promise<string> {
   const folder = await cached(
     suite,
-    [join(NODE_24, "include/node/node_version.h")],
+    [join(NODE_FOLDER, "include/node/node_version.h")],
     `debootstrap --variant=minbase --include=${packages} ${suite} tree
-    cp -a "$node/bin" "$node/lib" tree/usr/local
+    cp -a "$node"/bin/{node,npm,npx} tree/usr/local/bin
+    mkdir tree/usr/local/lib/node_modules
+    cp -a "$node/lib/node_modules/npm" tree/usr/local/lib/node_modules
     # Without sources, apt-get succeeds offline for a package that is installed.
     rm -rf tree/etc/{apt/sources.list,resolv.conf} tree/var/{cache/apt,lib/apt/lists}/* tree/usr/share/{doc,locale,man}`,
   );

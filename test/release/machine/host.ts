@@ -1,13 +1,13 @@
 /** What the trial needs from the real machine, and how it runs programs there. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 
 export const CACHE = join(homedir(), ".cache/kvorum");
-export const NODE_24 = resolve(process.env["KVORUM_RUNTIMES"] ?? join(CACHE, "runtimes"), "node24");
+/** The guest gets a copy of the Node.js that runs the trial. */
+export const NODE_FOLDER = resolve(process.execPath, "../..");
 /** For one command or condition. It only ends a run that hangs. */
 export const WAIT_LIMIT_MS = 30 * 60_000;
 
@@ -27,8 +27,6 @@ export function missingRequirements(): string[] {
     .filter(([program]) => spawnSync("/bin/sh", ["-c", `command -v ${program}`]).status !== 0)
     .map(([program, name]) => `${program}: apt-get install ${name}`);
   if (process.getuid?.() !== 0) missing.unshift("root, to install Debian in a folder");
-  if (!existsSync(join(NODE_24, "bin/node")))
-    missing.push(`Node.js 24 in ${NODE_24}: ./scripts/install-runtimes.sh`);
   return missing;
 }
 

@@ -11,10 +11,10 @@ type Manifest = Record<"exports" | "dependencies" | "peerDependencies", object> 
 
 const FOLDERS = { kvorum: ROOT, "kvorum-client": join(ROOT, "dist") };
 const NAMES = ["kvorum", "kvorum-client"] as const;
-/** Without hoisting, a package finds nothing that only its dependencies declare. pnpm 11 needs Node.js 22. */
+/** Without hoisting, a package finds nothing that only its dependencies declare. */
 const INSTALLERS = {
   npm: ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline"],
-  pnpm: ["npx", "--yes", "pnpm@10", "add", "--config.hoist=false", "--prefer-offline"],
+  pnpm: ["npx", "--yes", "pnpm@12", "add", "--config.hoist=false", "--prefer-offline"],
 } as const;
 
 const manifestOf = (name: keyof typeof FOLDERS): Manifest =>

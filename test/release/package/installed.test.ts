@@ -8,14 +8,15 @@ import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { bytes, counter, createNode, register } from "../../../src/entries/index.ts";
-import { extent } from "../../extent.ts";
-import { DEFAULT_NODE, lacks, pathOf } from "../../requirements.ts";
+import { lacks, pathOf } from "../../requirements.ts";
 import { EMBEDDED_TYPES, type Output, Project } from "./project.testkit.ts";
 
 const TOOLS = ["jest@30", "jest-environment-jsdom@30", "ts-jest@29", "typescript@5.9", "pg@8"];
 const KVORUM = "node_modules/.bin/kvorum";
 /** A warning about Node's interfaces comes some versions before they go. */
 const STRICT = { NODE_OPTIONS: "--pending-deprecation" };
+
+const node = process.execPath;
 
 let project: Project;
 beforeAll(async () => {
@@ -26,11 +27,8 @@ beforeAll(async () => {
 });
 afterAll(() => project.remove());
 
-const NODES = ["the default Node.js", "node22", "node24"] as const;
-const programOf = (name: (typeof NODES)[number]): string => (name === NODES[0] ? DEFAULT_NODE : pathOf(name));
-
 /** A command that goes on until the test ends. `stop` expects the exit code 0, and returns its standard error. */
-function start(node: string, args: readonly string[]): { stop(): Promise<string> } {
+function start(args: readonly string[]): { stop(): Promise<string> } {
   const env = { ...process.env, ...STRICT };
   const child = spawn(node, [KVORUM, ...args], {
     cwd: project.folder,
@@ -53,7 +51,7 @@ async function answers(url: string): Promise<void> {
   await expect.poll(async () => (await fetch(url)).status, { interval: 200 }).toBe(200);
 }
 
-async function proxies(node: string, cluster: string): Promise<void> {
+async function proxies(cluster: string): Promise<void> {
   const [port, backendPort] = await freePorts(2);
   const backend = createServer((request, response) => {
     response.write(`${request.method} ${request.url} `);
@@ -61,7 +59,7 @@ async function proxies(node: string, cluster: string): Promise<void> {
   }).listen(backendPort, "127.0.0.1");
   onTestFinished(() => void backend.close());
   const where = ["--url", cluster, "--listen", String(port), "--backend", `127.0.0.1:${backendPort}`];
-  const proxy = start(node, ["proxy", "rooms", "--key", "path:/rooms/:key", ...where]);
+  const proxy = start(["proxy", "rooms", "--key", "path:/rooms/:key", ...where]);
   const room = `http://127.0.0.1:${port}/rooms/one`;
   await answers(room);
   // The proxy uses Node's undocumented parser, which reports methods by number.
@@ -70,53 +68,45 @@ async function proxies(node: string, cluster: string): Promise<void> {
   expect(await proxy.stop()).not.toMatch(/Warning/);
 }
 
-const lacksNodes = lacks("node22", "node24");
+test("a node runs in the process, and require gives what import gives", async () => {
+  expect(await project.run(node, ["embedded.mjs", "embedded"], STRICT)).toEqual({
+    stdout: "2\n",
+    stderr: "",
+  });
+});
 
-/** In CI, the other tests of the packages run on Node.js 24. */
-const TRIED = extent<readonly (typeof NODES)[number][]>({ gate: NODES.slice(0, -1), soak: NODES });
+test("the command line refuses an older Node.js, and names the version that it needs", async () => {
+  const older = 'data:text/javascript,Object.defineProperty(process.versions, "node", { value: "24.16.0" })';
+  await expect(project.run(node, ["--import", older, KVORUM, "--version"])).rejects.toMatchObject({
+    stderr: expect.stringContaining("needs Node.js 26 or later, and this is 24.16.0") as string,
+  });
+});
 
-for (const [index, name] of TRIED.entries()) {
-  test.skipIf(lacksNodes)(
-    `on ${name}, a node runs in the process, and require gives what import gives`,
-    async () => {
-      const output = await project.run(programOf(name), ["embedded.mjs", `embedded-${index}`], STRICT);
-      expect(output).toEqual({ stdout: "2\n", stderr: "" });
-    },
+test("a cluster serves clients and a proxy, and other processes see its locks", async () => {
+  const port = (await freePorts(32))[0]!;
+  const [dir, url] = ["cluster", `http://127.0.0.1:${port + 11}`];
+  const dev = start(["dev", "--dir", dir, "--base-port", String(port)]);
+  for (const offset of [1, 11, 21]) await answers(`http://127.0.0.1:${port + offset}/health/ready`);
+  const count = (): Promise<Output> =>
+    project.run(node, ["client.cjs", `kvorum://127.0.0.1:${port + 10}`], STRICT);
+  expect(await count()).toEqual({ stdout: "1\n", stderr: "" });
+  await proxies(url);
+
+  const doctor = project.run(node, [KVORUM, "doctor", join(dir, "n1")]);
+  const { stdout, stderr } = await doctor.catch((error: unknown) => error as Output);
+  expect(stdout + stderr).toContain("in-use");
+
+  await project.run(node, [KVORUM, "dev", "kill", "1", "--dir", dir]);
+  expect(await count()).toEqual({ stdout: "2\n", stderr: "" });
+  const read = await project.run(
+    node,
+    [KVORUM, "get", "hits:home", "--address", `127.0.0.1:${port + 10}`],
+    STRICT,
   );
-
-  if (name !== NODES[0] && extent({ gate: true, soak: false })) continue;
-  test.skipIf(lacksNodes)(
-    `on ${name}, a cluster serves clients and a proxy, and other versions see its locks`,
-    async () => {
-      const node = programOf(name);
-      const port = (await freePorts(32))[0]!;
-      const [dir, url] = [`cluster-${index}`, `http://127.0.0.1:${port + 11}`];
-      const dev = start(node, ["dev", "--dir", dir, "--base-port", String(port)]);
-      for (const offset of [1, 11, 21]) await answers(`http://127.0.0.1:${port + offset}/health/ready`);
-      const count = (): Promise<Output> =>
-        project.run(node, ["client.cjs", `kvorum://127.0.0.1:${port + 10}`], STRICT);
-      expect(await count()).toEqual({ stdout: "1\n", stderr: "" });
-      await proxies(node, url);
-
-      for (const other of NODES.filter((each) => each !== name)) {
-        const doctor = project.run(programOf(other), [KVORUM, "doctor", join(dir, "n1")]);
-        const { stdout, stderr } = await doctor.catch((error: unknown) => error as Output);
-        expect(`${other}: ${stdout}${stderr}`).toContain("in-use");
-      }
-
-      await project.run(node, [KVORUM, "dev", "kill", "1", "--dir", dir]);
-      expect(await count()).toEqual({ stdout: "2\n", stderr: "" });
-      const read = await project.run(
-        node,
-        [KVORUM, "get", "hits:home", "--address", `127.0.0.1:${port + 10}`],
-        STRICT,
-      );
-      expect(read).toEqual({ stdout: expect.stringMatching(/^"?2"?\n$/) as string, stderr: "" });
-      expect(await dev.stop()).not.toMatch(/Warning/);
-      expect(readFileSync(join(project.folder, dir, "logs/n2.log"), "utf8")).not.toMatch(/Warning/);
-    },
-  );
-}
+  expect(read).toEqual({ stdout: expect.stringMatching(/^"?2"?\n$/) as string, stderr: "" });
+  expect(await dev.stop()).not.toMatch(/Warning/);
+  expect(readFileSync(join(project.folder, dir, "logs/n2.log"), "utf8")).not.toMatch(/Warning/);
+});
 
 test.skipIf(lacks("bun"))("on Bun, a node runs in the process, and the client reaches it", async () => {
   const output = await project.run(pathOf("bun"), ["--no-install", "embedded.mjs", "embedded-bun"], {
@@ -140,10 +130,10 @@ test.each([
 
 test("Jest requires every entry: in its node and jsdom environments, and through ts-jest", async () => {
   const dataDir = join(project.folder, "for-jest");
-  const node = await createNode({ dataDir, respPort: 0, httpPort: 0, corsOrigins: ["http://localhost"] });
-  onTestFinished(() => node.close());
+  const embedded = await createNode({ dataDir, respPort: 0, httpPort: 0, corsOrigins: ["http://localhost"] });
+  onTestFinished(() => embedded.close());
   const keyspaces = { hits: counter(), users: register(), files: register({ codec: bytes() }) };
-  await node.connect({ keyspaces, ensure: true });
+  await embedded.connect({ keyspaces, ensure: true });
   project.write("package.json", "{}");
   project.write(
     "tsconfig.json",
@@ -162,8 +152,8 @@ test("Jest requires every entry: in its node and jsdom environments, and through
   ].map((each, id) => ({ ...each, displayName: String(id), cacheDirectory: "<rootDir>/jest-cache" }));
   project.write("jest.config.json", JSON.stringify({ projects, testTimeout: 60_000 }));
   const { stderr } = await project.run(process.execPath, ["node_modules/jest/bin/jest.js", "--runInBand"], {
-    SOCKET_ADDRESS: `kvorum://${node.addresses.resp}`,
-    WEB_ADDRESS: `http://${node.addresses.http}`,
+    SOCKET_ADDRESS: `kvorum://${embedded.addresses.resp}`,
+    WEB_ADDRESS: `http://${embedded.addresses.http}`,
     NO_COLOR: "1",
   });
   expect(stderr).toContain("7 passed, 7 total");

@@ -52,8 +52,8 @@ export function exchangesOf(code: string): readonly Exchange[] {
 const withoutComment = (line: string): string => line.replace(/(^|\s+)#.*$/, "").trim();
 
 const COMPILER_OPTIONS = {
-  target: "ES2023",
-  lib: ["ES2023"],
+  target: "ES2024",
+  lib: ["ES2024"],
   module: "NodeNext",
   types: ["node"],
   strict: true,

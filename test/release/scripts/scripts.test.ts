@@ -48,13 +48,9 @@ function built(): void {
 }
 
 it.each([
-  ["18.20.0", false],
-  ["20.18.3", false],
-  ["20.19.0", true],
-  ["21.7.3", false],
-  ["22.11.0", false],
-  ["22.12.0", true],
-  ["24.1.0", true],
+  ["24.16.0", false],
+  ["26.0.0", true],
+  ["28.1.0", true],
 ])("Node.js %s is new enough: %s", (version, fits) => expect(nodeProblem(version) === null).toBe(fits));
 
 describe("the packages", () => {

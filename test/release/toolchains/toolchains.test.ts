@@ -7,7 +7,6 @@ import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { createNode } from "../../../src/entries/index.ts";
 import { connectPage } from "../../../src/entries/page.ts";
 import { extent } from "../../extent.ts";
-import { DEFAULT_NODE, lacks, pathOf } from "../../requirements.ts";
 import { Project } from "../package/project.testkit.ts";
 import type { App } from "./server/shop.ts";
 import {
@@ -48,7 +47,7 @@ async function startNode(): Promise<string> {
   return `kvorum://127.0.0.1:${respPort}`;
 }
 
-async function deploy(toolchain: Toolchain, edition: number, runtime: string, cluster: string) {
+async function deploy(toolchain: Toolchain, edition: number, cluster: string) {
   const project = newProject();
   writeApplication(project, edition);
   const args = await toolchain(project);
@@ -60,7 +59,7 @@ async function deploy(toolchain: Toolchain, edition: number, runtime: string, cl
     NEXT_TELEMETRY_DISABLED: "1",
     NEXT_MANUAL_SIG_HANDLE: "true",
   };
-  const child = spawn(runtime, args, { cwd: project.folder, env });
+  const child = spawn(process.execPath, args, { cwd: project.folder, env });
   const ended = once(child, "close");
   const stop = async (signal: NodeJS.Signals): Promise<void> => void (child.kill(signal), await ended);
   let output = "";
@@ -100,20 +99,18 @@ async function expectShop(
   await expect.poll(output).toContain("An instance of Coupon cannot reach a page");
 }
 
-test
-  .skipIf(lacks("node24"))
-  .each(Object.entries(extent({ gate: CHEAP, soak: { ...CHEAP, "Next.js": next } })))(
-  "an application built by %s behaves the same before and after a deploy to Node.js 24",
+test.each(Object.entries(extent({ gate: CHEAP, soak: { ...CHEAP, "Next.js": next } })))(
+  "an application built by %s behaves the same before and after a deploy",
   { timeout: TIMEOUT_MS },
   async (_, toolchain) => {
     const cluster = await startNode();
-    const first = await deploy(toolchain, 1, DEFAULT_NODE, cluster);
+    const first = await deploy(toolchain, 1, cluster);
     const bought = { prices: [100, 250], total: 360 };
     expect(await first.shop.call.buy({ prices: [100, 250] })).toStrictEqual(bought);
     await first.shop.call.buy({ prices: [50], isRefund: true });
     await expectShop(first, { items: [bought, { prices: [50], total: -60 }], total: 300, migratedFrom: 0 });
 
-    const second = await deploy(toolchain, 2, pathOf("node24"), cluster);
+    const second = await deploy(toolchain, 2, cluster);
     await Promise.all([second.shop.call.buy({ prices: [1] }), first.stop("SIGTERM")]);
     const items = [
       { ...bought, total: 370 },
@@ -129,7 +126,7 @@ test
 test.each(extent({ gate: [], soak: Object.entries(TOO_OLD) }))(
   "below ES2018, %s keeps getters and errors, and a stream fails with the cause",
   async (_, toolchain) => {
-    const { shop, output } = await deploy(toolchain, 1, process.execPath, await startNode());
+    const { shop, output } = await deploy(toolchain, 1, await startNode());
     expect(await shop.call.buy({ prices: [5], isRefund: true })).toStrictEqual({ prices: [5], total: -15 });
     await expect(shop.call.replay().next()).rejects.toMatchObject({ code: "internal" });
     await expect.poll(output).toContain("compile it for ES2018 or later");

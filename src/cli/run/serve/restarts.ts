@@ -1,7 +1,8 @@
 /**
  * Restarts `kvorum serve` in a new process, with the currently installed code and configuration. Under a
  * supervisor that will restart it, the process just exits. Otherwise the first process stays, since shells
- * and service managers watch its id, and supervises its successors (Node.js 20 has no `execve`).
+ * and service managers watch its id, and supervises its successors. Unlike after `execve`, it can serve again
+ * if a successor fails to start.
  */
 import { execFile, spawn } from "node:child_process";
 import { askToStop } from "../../../io/world/platform/children.ts";

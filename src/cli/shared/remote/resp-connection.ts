@@ -105,7 +105,7 @@ class SocketRespConnection implements RespConnection {
     this.#socket = socket;
     this.#replyTimeoutMs = replyTimeoutMs;
     this.address = address;
-    socket.on("data", (chunk) => this.#receive(chunk));
+    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
     socket.on("error", (error) =>
       this.#lose(codeOf(error) === undefined ? messageOf(error) : whyUnreachable(error), error),
     );

@@ -1,5 +1,4 @@
 /** Classifies an error reply, of which only the text is known, as a definite or indefinite failure. */
-import { groupBy } from "../../../core/algorithms/maps.ts";
 import { ERRORS, type ErrorCode, isDefinite } from "../../../core/errors.ts";
 import type { Failure } from "../../../core/reply.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
@@ -15,7 +14,7 @@ export interface FailureMeaning {
 const REDIS_PREFIXES = ["EXECABORT", "NOPROTO", "WRONGTYPE"];
 
 /** Prefix → the rows of the error table that look like that. */
-const CODES = groupBy(Object.keys(ERRORS) as ErrorCode[], (code) => prefixOf(failureReply(code).message));
+const CODES = Map.groupBy(Object.keys(ERRORS) as ErrorCode[], (code) => prefixOf(failureReply(code).message));
 
 export function meaningOf(failure: Failure): FailureMeaning {
   const prefix = prefixOf(failure.message);

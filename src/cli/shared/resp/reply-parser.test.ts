@@ -41,9 +41,9 @@ describe("replies", () => {
     expect(formatReply(reply)).toBe(shown);
   });
 
-  it("are parsed the same however the bytes are chunked", () => {
+  it("are parsed the same however the bytes are chunked", async () => {
     const wire = Buffer.concat(EXAMPLES.map(([text]) => bytes(text)));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1 }), (cuts) => {
         const parser = new ReplyParser();
         const replies: Reply[] = [];

@@ -1,11 +1,8 @@
 /** A thread that runs simulations for `kvorum sim`, one message each. */
 import { parentPort } from "node:worker_threads";
 import { runSeed } from "../../../sim/campaign/campaign.ts";
-import { optimiseLightly } from "../../../sim/campaign/light-optimising.ts";
 import type { SimulationOptions } from "../../../sim/simulate.ts";
 import { runSimulation } from "./run.ts";
-
-optimiseLightly();
 
 parentPort?.on("message", (options: SimulationOptions) => {
   void runSeed(options, runSimulation).then(({ report }) => parentPort?.postMessage(report));

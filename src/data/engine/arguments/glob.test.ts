@@ -36,14 +36,14 @@ describe("glob patterns", () => {
     expect(others.filter(matches)).toEqual([]);
   });
 
-  test("agree with regular expressions, also with parts of several words between stars", () => {
+  test("agree with regular expressions, also with parts of several words between stars", async () => {
     const part = fc.array(fc.constantFrom("a", "a", "a", "b", "?", "[ab]", "[^b]"), {
       maxLength: 80,
       size: "max",
     });
     const filler = fc.string({ unit: fc.constantFrom("a", "b"), maxLength: 40 });
     const cases = fc.array(fc.tuple(part, filler), { minLength: 1, maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, fc.nat(), (parts, place) => {
         const pattern = parts.map(([tokens]) => tokens.join("")).join("*");
         const text = parts

@@ -37,13 +37,13 @@ describe("64-bit integers", () => {
     expect(addIntegers(9007199254740992n, -1)).toBe(Number.MAX_SAFE_INTEGER);
   });
 
-  test("sums agree with exact arithmetic, or overflow with it", () => {
+  test("sums agree with exact arithmetic, or overflow with it", async () => {
     const long = fc.oneof(
       fc.bigInt(LONG_MIN, LONG_MAX),
       fc.bigInt(-(2n ** 54n), 2n ** 54n),
       fc.bigInt(-9n, 9n),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(long, long, (a, b) => {
         const sum = addIntegers(parseInteger(bytes(`${a}`))!, parseInteger(bytes(`${b}`))!);
         const exact = a + b;
@@ -111,8 +111,8 @@ describe("long doubles", () => {
     expect(sum("inf", "-inf")).toBe("undefined");
   });
 
-  test("every double is read and printed exactly, as far as 17 decimals go", () => {
-    fc.assert(
+  test("every double is read and printed exactly, as far as 17 decimals go", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: -(2 ** 40), max: 2 ** 40 }), (scaled) => {
         const value = scaled / 2 ** 10;
         expect(

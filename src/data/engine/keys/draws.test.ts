@@ -85,7 +85,7 @@ test("SPOP in a version 4 log entry still pops from the old sampling window", ()
   expect(popped.set.filter((name) => NAMES.indexOf(name) >= 1000)).toEqual([]);
 });
 
-test("an overlay answers ranks as the store does after its changes", () => {
+test("an overlay answers ranks as the store does after its changes", async () => {
   const id = fc.nat(80).map(String);
   const ranks = fc.uniqueArray(fc.nat(70), { maxLength: 3 }).map((all) => all.sort((a, b) => a - b));
   const changes = fc.array(fc.tuple(id, fc.boolean()), { maxLength: 8 });
@@ -104,5 +104,5 @@ test("an overlay answers ranks as the store does after its changes", () => {
       expect(merged).toEqual(records.load(request));
     },
   );
-  fc.assert(property, { ...tries(1000), seed: 1 });
+  await fc.assert(property, { ...tries(1000), seed: 1 });
 });

@@ -66,7 +66,7 @@ describe("a session", () => {
     expect(shard.run("get", "hits")).toBe("6");
   });
 
-  test("answers every retry and runs nothing twice, wherever the replies are kept", () => {
+  test("answers every retry and runs nothing twice, wherever the replies are kept", async () => {
     const step = fc.record({
       sequence: fc.integer({ min: 1, max: 12 }),
       acknowledged: fc.constantFrom(1, 1, 1, 2, 4, 8),
@@ -96,7 +96,7 @@ describe("a session", () => {
         }
       },
     );
-    fc.assert(property, tries(30));
+    await fc.assert(property, tries(30));
   });
 
   test.each([
@@ -255,7 +255,7 @@ describe("an idempotency key", () => {
   });
 });
 
-test("with arbitrary retries, each increment counts once, and replicas agree", () => {
+test("with arbitrary retries, each increment counts once, and replicas agree", async () => {
   const step = fc.record({
     session: fc.nat({ max: 2 }),
     sequence: fc.integer({ min: 1, max: 12 }),
@@ -263,7 +263,7 @@ test("with arbitrary retries, each increment counts once, and replicas agree", (
     minutes: fc.constantFrom(0, 0, 0, 1, 20),
     expire: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const shard = new Shard();
       const tokens = [open(shard), open(shard), open(shard)];

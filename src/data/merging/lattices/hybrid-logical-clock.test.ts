@@ -48,9 +48,9 @@ describe("a hybrid logical clock", () => {
     expect(stampProblem({ wall: 1501, logical: 0, node: B }, 1000, 500)).toContain("501 ms ahead");
   });
 
-  test("among clocks that jump, stand and differ, it respects causality and never leads the fastest of them", () => {
+  test("among clocks that jump, stand and differ, it respects causality and never leads the fastest of them", async () => {
     const event = fc.record({ at: fc.nat(2), now: fc.nat(50), from: fc.option(fc.nat()) });
-    check(
+    await check(
       fc.property(fc.array(event, { maxLength: 60 }), (events) => {
         const clocks = [clockOf(A), clockOf(B), clockOf(C)];
         const sent: Stamp[] = [];

@@ -129,8 +129,8 @@ export function runs<State, Op>(subject: Subject<State, Op>): fc.Arbitrary<Run<S
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
-export function check<Values>(property: fc.IProperty<Values>, numRuns = 100): void {
-  fc.assert(property, tries(numRuns));
+export async function check<Values>(property: fc.Property<Values>, numRuns = 100): Promise<void> {
+  await fc.assert(property, tries(numRuns));
 }
 
 const REFUSED = Symbol("refused");
@@ -155,8 +155,8 @@ export function lawsOf<State, Op>(subject: Subject<State, Op>): void {
   };
 
   describe(`${lattice.name}`, () => {
-    test("joins are commutative, associative and idempotent, and bottom adds nothing", () => {
-      check(
+    test("joins are commutative, associative and idempotent, and bottom adds nothing", async () => {
+      await check(
         fc.property(runs(subject), ({ states: [a, b, c], deltas }) => {
           same(join(a, b), join(b, a));
           same(join(join(a, b), c), join(a, join(b, c)));
@@ -172,8 +172,8 @@ export function lawsOf<State, Op>(subject: Subject<State, Op>): void {
       );
     });
 
-    test("the order is that of the join, and an operation only rises in it", () => {
-      check(
+    test("the order is that of the join, and an operation only rises in it", async () => {
+      await check(
         fc.property(runs(subject), ({ states: [a, b, c], deltas }) => {
           const some = [a, b, c, ...deltas.slice(0, 3), bottom];
           const written = some.map(bytes);
@@ -188,8 +188,8 @@ export function lawsOf<State, Op>(subject: Subject<State, Op>): void {
       );
     });
 
-    test("a join changes neither side", () => {
-      check(
+    test("a join changes neither side", async () => {
+      await check(
         fc.property(runs(subject), ({ states: [a, b] }) => {
           const before = [bytes(a), bytes(b)];
           join(a, b);
@@ -199,7 +199,7 @@ export function lawsOf<State, Op>(subject: Subject<State, Op>): void {
       );
     });
 
-    test("deltas in any order, some of them twice, make the same state as whole states", () => {
+    test("deltas in any order, some of them twice, make the same state as whole states", async () => {
       const delivered = runs(subject).chain((run) =>
         fc.tuple(
           fc.constant(run),
@@ -212,7 +212,7 @@ export function lawsOf<State, Op>(subject: Subject<State, Op>): void {
           fc.subarray([...run.deltas]),
         ),
       );
-      check(
+      await check(
         fc.property(delivered, ([{ states, deltas }, order, group]) => {
           const whole = joinAll(lattice, states);
           same(joinAll(lattice, order), whole);
@@ -221,8 +221,8 @@ export function lawsOf<State, Op>(subject: Subject<State, Op>): void {
       );
     });
 
-    test("what is written is read again", () => {
-      check(
+    test("what is written is read again", async () => {
+      await check(
         fc.property(runs(subject), ({ states, deltas }) => {
           for (const state of [...states, ...deltas]) {
             const read = fromBytes(lattice, toBytes(lattice, state));
@@ -233,7 +233,7 @@ export function lawsOf<State, Op>(subject: Subject<State, Op>): void {
       );
     });
 
-    test("malformed bytes are refused, and whatever is read is written the same way", () => {
+    test("malformed bytes are refused, and whatever is read is written the same way", async () => {
       const damaged = fc.oneof(
         fc
           .tuple(runs(subject), fc.nat(), fc.integer({ min: 1, max: 255 }))
@@ -246,14 +246,14 @@ export function lawsOf<State, Op>(subject: Subject<State, Op>): void {
         fc.array(fc.integer({ min: 0, max: 2 }), { maxLength: 16 }).map((few) => Uint8Array.from(few)),
         fc.array(fc.constantFrom(0, 1, 2, 128), { maxLength: 12 }).map((few) => Uint8Array.from(few)),
       );
-      check(
+      await check(
         fc.property(damaged, (input) => {
           const state = readOrRefuse(lattice, input);
           expect(state === REFUSED ? hex(input) : bytes(state)).toBe(hex(input));
         }),
         1500,
       );
-      check(
+      await check(
         fc.property(runs(subject), ({ states: [a, b] }) => {
           const whole = toBytes(lattice, join(a, b));
           for (let length = 0; length < whole.length; length++)

@@ -57,7 +57,7 @@ describe("observed-remove sets", () => {
     expect(elements(joinAll(sets, [drop(added, "x"), added]))).toEqual([]);
   });
 
-  test("an element is present if some addition was not seen by a later operation on it", () => {
+  test("an element is present if some addition was not seen by a later operation on it", async () => {
     interface Op {
       readonly add: boolean;
       readonly element: string;
@@ -67,7 +67,7 @@ describe("observed-remove sets", () => {
       operations: fc.record({ add: fc.boolean(), element: fc.constantFrom("a", "b") }),
       mutate: (state, replica, op) => (op.add ? add(state, replica, op.element) : drop(state, op.element)),
     };
-    check(
+    await check(
       fc.property(runs(subject), (run) => {
         const state = joinAll(sets, run.deltas);
         for (const element of ["a", "b"]) {

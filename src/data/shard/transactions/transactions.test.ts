@@ -35,7 +35,7 @@ const inquire = (stamp: number): Step => ({ type: "inquire", id: idOf(stamp) });
 const restarted = ({ records, machine }: Shard): Shard => new Shard(records.snapshot(), machine.encodeMeta());
 const HELD = { error: expect.stringMatching(/^CONTENDED The key "a"/) };
 
-test("T1: a prepared part has the same effect however late it commits, none if aborted", () => {
+test("T1: a prepared part has the same effect however late it commits, none if aborted", async () => {
   const forms =
     "set K V, incr K, get K, del K, pexpire K 50, pttl K, sadd K V V V, sadd K V V, srem K V, spop K, spop K 2, smembers K, hset K V V, hdel K V, hgetall K, rename K K, copy K K replace, sunionstore K K K, smove K K V";
   const command = fc
@@ -45,7 +45,7 @@ test("T1: a prepared part has the same effect however late it commits, none if a
       return form.replace(/[KV]/g, (what) => (what === "K" ? `k${drawn[at++]! % 2}` : `${drawn[at++]!}`));
     });
   const commands = fc.array(command, { maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(commands, commands, fc.boolean(), (before, calls, commit) => {
       const [atOnce, early] = [new Shard(), new Shard()];
       for (const shard of [atOnce, early]) shard.transaction(before.map(parsed));

@@ -200,7 +200,7 @@ test("dormant leases are cleared once others have served for as long, and revive
   expect(d.ask(calls.info()).keys).toBe(0);
 });
 
-test("whatever happens, an exclusive owner is alone, tokens grow, and no record is left behind", () => {
+test("whatever happens, an exclusive owner is alone, tokens grow, and no record is left behind", async () => {
   const keys = ["x", "y", "z"];
   const step = fc.tuple(fc.nat(11), fc.constantFrom(...keys), fc.nat(2));
   const property = fc.property(fc.array(step, { minLength: 60, maxLength: 120 }), (steps) => {
@@ -249,5 +249,5 @@ test("whatever happens, an exclusive owner is alone, tokens grow, and no record 
       .flatMap(([, records]) => [...records.keys()]);
     expect([ids.filter((id) => !id.startsWith("C")), d.ask(calls.info()).keys]).toEqual([["m"], 0]);
   });
-  fc.assert(property, tries(12, 300));
+  await fc.assert(property, tries(12, 300));
 });

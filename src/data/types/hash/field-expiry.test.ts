@@ -33,7 +33,7 @@ function shardWithHash(): Shard {
 
 const left = (shard: Shard, key = "h") => shard.run("hpttl", key, "fields", 3, "a", "b", "c");
 
-test("commands agree with a model, whether or not expired fields have been removed", () => {
+test("commands agree with a model, whether or not expired fields have been removed", async () => {
   const field = fc.constantFrom("a", "b", "c", "", "x".repeat(200), "\xff");
   const action = fc.constantFrom(
     ..."hset hsetnx hincrby hdel hgetdel hpexpire hsetex hpersist tick pass".split(" "),
@@ -87,7 +87,7 @@ test("commands agree with a model, whether or not expired fields have been remov
     }
     checkRecords(shard);
   });
-  fc.assert(property, { ...tries(30), seed: 1 });
+  await fc.assert(property, { ...tries(30), seed: 1 });
 });
 
 test("fields are removed in bounded steps, and the key goes with the last", () => {

@@ -128,7 +128,7 @@ test.each<[Word[], string]>([
   expect(new Shard().run("lock.acquire", "l", ...args)).toEqual(refusal(text));
 });
 
-test("the linked records behave like a plain list", () => {
+test("the linked records behave like a plain list", async () => {
   const step = fc.record({
     action: fc.constantFrom("queue", "queue", "again", "leave"),
     pick: fc.nat(20),
@@ -136,7 +136,7 @@ test("the linked records behave like a plain list", () => {
     ttl: fc.constantFrom(500, 3000, 20_000),
     pause: fc.constantFrom(0, 0, 100, 1000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {
       const shard = new Shard();
       let line: { owner: string; permits: number; until: number; held: boolean }[] = [];

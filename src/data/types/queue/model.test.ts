@@ -144,8 +144,8 @@ class Pair {
   }
 }
 
-test("a queue does what its model does, leaks no record, and is the same on a replica", () => {
-  fc.assert(
+test("a queue does what its model does, leaks no record, and is the same on a replica", async () => {
+  await fc.assert(
     fc.property(fc.array(steps, { maxLength: 100, size: "max" }), fc.boolean(), (all, isLimited) => {
       const pair = new Pair();
       pair.model.rate = isLimited ? { max: 3, per: 30 } : null;

@@ -19,13 +19,13 @@ function commonOf(a: string, b: string): string {
 
 test.each([3, 70, 900])(
   "LCS finds the same subsequence as a table of strings, for up to %i bytes",
-  (maxLength) => {
+  async (maxLength) => {
     const text = fc.string({ unit: fc.constantFrom(..."aaabbcde"), maxLength, size: "max" });
     const shard = new Shard();
     const agrees = fc.property(text, text, (a, b) => {
       shard.run("mset", "a", a, "b", b);
       expect(shard.run("lcs", "a", "b")).toBe(commonOf(a, b));
     });
-    fc.assert(agrees, tries(30));
+    await fc.assert(agrees, tries(30));
   },
 );

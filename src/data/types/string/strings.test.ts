@@ -224,8 +224,8 @@ describe("strings against a plain model", () => {
     return found;
   }
 
-  test("every sequence gives the model's replies and sound records", () => {
-    fc.assert(
+  test("every sequence gives the model's replies and sound records", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const shard = new Shard();
         const model = new Map<string, string>();
@@ -252,9 +252,9 @@ describe("bits", () => {
     expect(shard.run("getbit", "b", 1000)).toBe(0);
   });
 
-  test("BITCOUNT and BITPOS agree with looking at every bit", () => {
+  test("BITCOUNT and BITPOS agree with looking at every bit", async () => {
     const span = fc.integer({ min: -20, max: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 3 }),
         span,

@@ -40,7 +40,7 @@ test("the memory for large writes serves one file at a time", () => {
   other.release();
 });
 
-test("whatever is written in between, the blocks change the file exactly as the write would", () => {
+test("whatever is written in between, the blocks change the file exactly as the write would", async () => {
   const FILE_BYTES = 40 * BLOCK_BYTES;
   const length = fc.oneof(fc.nat(60), fc.nat(2 * BLOCK_BYTES), fc.constant(BLOCK_BYTES));
   const write = fc.record({
@@ -68,6 +68,6 @@ test("whatever is written in between, the blocks change the file exactly as the 
       expect(file.subarray(written.position, to).equals(written.bytes)).toBe(true);
     }
   });
-  fc.assert(property, tries(500));
+  await fc.assert(property, tries(500));
   expect(direct).toBeGreaterThan(500);
 });

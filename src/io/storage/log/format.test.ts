@@ -60,7 +60,7 @@ describe("the bytes on the disk do not change from version to version", () => {
   });
 });
 
-test("records in pieces make the same batch", () => {
+test("records in pieces make the same batch", async () => {
   const place = { segment: 3, offset: 512, sequence: 17 };
   const property = fc.property(fc.array(anyRecord, { minLength: 1, maxLength: 5 }), (batch) => {
     const cut = batch.map((record) => {
@@ -71,11 +71,11 @@ test("records in pieces make the same batch", () => {
     });
     expect(hex(...encodeBatch(SEED, place, cut))).toBe(hex(...encodeBatch(SEED, place, batch)));
   });
-  fc.assert(property, tries(100));
+  await fc.assert(property, tries(100));
 });
 
-test("a batch round-trips, and is valid only at its own position", () => {
-  fc.assert(
+test("a batch round-trips, and is valid only at its own position", async () => {
+  await fc.assert(
     fc.property(
       fc.array(anyRecord, { minLength: 1, maxLength: 12 }),
       fc.integer({ min: 0, max: 5 }),

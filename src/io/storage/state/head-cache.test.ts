@@ -39,7 +39,7 @@ test("a head that writes have made long is cut, and the rest is loaded again", (
   expect(shown(node.load(records, head(2000))[0])).toBe(shown(node.load(records, plain(2000))[0]));
 });
 
-test("the hint changes no answer, also when writes overtake loads or the limit of bytes ends them", () => {
+test("the hint changes no answer, also when writes overtake loads or the limit of bytes ends them", async () => {
   const step = fc.tuple(
     fc.constantFrom("put", "delete", "delete", "load", "load", "wait", "flush"),
     fc.nat(60),
@@ -66,6 +66,6 @@ test("the hint changes no answer, also when writes overtake loads or the limit o
     expect(answers.length).toBe(history.filter(([kind]) => kind === "load").length);
     expect(answers.filter((all) => new Set(all).size > 1)).toEqual([]);
   });
-  fc.assert(property, tries(30));
+  await fc.assert(property, tries(30));
   expect(hits).toBeGreaterThan(100);
 });

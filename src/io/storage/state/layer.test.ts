@@ -12,7 +12,7 @@ const step = fc.record({
   value: fc.option(fc.uint8Array({ maxLength: 3 })),
 });
 
-test("a layer answers as maps do, whichever record it was asked for last", () => {
+test("a layer answers as maps do, whichever record it was asked for last", async () => {
   const property = fc.property(fc.array(step, { minLength: 30 }), (steps) => {
     const layer = new Layer();
     const model = new Map<string, Map<string, Uint8Array | null>>();
@@ -37,5 +37,5 @@ test("a layer answers as maps do, whichever record it was asked for last", () =>
       expect(layer.spaces.get(space)!.bytes).toBe(copy.spaces.get(space)!.bytes);
     }
   });
-  fc.assert(property, tries(50));
+  await fc.assert(property, tries(50));
 });

@@ -134,15 +134,15 @@ async function levelStage(folder: string, seed: number): Promise<Stage> {
 }
 
 test("random histories on the simulated store agree with a plain map", async () => {
-  const property = fc.asyncProperty(fc.integer(), fc.array(step, { maxLength: 60 }), (seed, steps) =>
+  const property = fc.property(fc.integer(), fc.array(step, { maxLength: 60 }), (seed, steps) =>
     new Play(simulatedStage(seed)).run(steps),
   );
-  await expect(fc.assert(property, tries(150, 4000))).resolves.toBeUndefined();
+  await expect(await fc.assert(property, tries(150, 4000))).resolves.toBeUndefined();
 });
 
 test("random histories on the level store agree with a plain map", async () => {
   const steps = fc.array(step, { minLength: 20, maxLength: 60 });
-  const property = fc.asyncProperty(fc.integer(), steps, async (seed, steps) => {
+  const property = fc.property(fc.integer(), steps, async (seed, steps) => {
     const folder = await mkdtemp(join(tmpdir(), "kvorum-state-"));
     try {
       const stage = await levelStage(folder, seed);
@@ -152,5 +152,5 @@ test("random histories on the level store agree with a plain map", async () => {
       await rm(folder, { recursive: true });
     }
   });
-  await expect(fc.assert(property, tries(4, 120))).resolves.toBeUndefined();
+  await expect(await fc.assert(property, tries(4, 120))).resolves.toBeUndefined();
 });

@@ -7,7 +7,7 @@ import { apply, G1, TestNode } from "./state.testkit.ts";
 
 const idOf = (number: number): string => `user:${number}`;
 
-test("ranks are those of the moment of the request, whatever is written, flushed or split meanwhile", () => {
+test("ranks are those of the moment of the request, whatever is written, flushed or split meanwhile", async () => {
   const step = fc.tuple(
     fc.constantFrom("put", "delete", "draw", "draw", "wait", "flush"),
     fc.nat(3000),
@@ -37,7 +37,7 @@ test("ranks are those of the moment of the request, whatever is written, flushed
     node.clock.runUntil(() => Object.keys(answered).length === expected.length);
     expect(answered).toEqual(expected);
   });
-  fc.assert(property, { ...tries(10), seed: 1 });
+  await fc.assert(property, { ...tries(10), seed: 1 });
 });
 
 test("ids that come and go in ascending order leave no empty blocks behind", () => {

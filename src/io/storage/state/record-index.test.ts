@@ -43,7 +43,7 @@ test("prepared changes are known once they are applied", () => {
 });
 
 /** Small enough that tables fill up, grow, and have entries that wandered past their end. */
-test("random notes and removals agree with a map", () => {
+test("random notes and removals agree with a map", async () => {
   const key = fc.integer({ min: 0, max: 40_000 });
   const change = fc.tuple(key, fc.integer({ min: -1, max: 255 }));
   const property = fc.property(
@@ -62,7 +62,7 @@ test("random notes and removals agree with a map", () => {
       expect(ids.filter((id) => index.find(space, `key:${id}`) !== (model.get(id) ?? UNKNOWN))).toEqual([]);
     },
   );
-  fc.assert(property, tries(2, 40));
+  await fc.assert(property, tries(2, 40));
 });
 
 test("a full index drops entries, gives no wrong answer, and reports the loss", () => {

@@ -38,7 +38,7 @@ test("a space that was loaded stays in memory through writes, and readers keep w
   expect(node.state.stats().cacheBytes).toBe(0);
 });
 
-test("what is in memory is what was written, also when writes overtake loads", () => {
+test("what is in memory is what was written, also when writes overtake loads", async () => {
   const step = fc.tuple(
     fc.constantFrom("put", "put", "delete", "load", "wait"),
     fc.constantFrom(..."stuvwxyz"),
@@ -62,6 +62,6 @@ test("what is in memory is what was written, also when writes overtake loads", (
       expect(plain(cached)).toEqual([...written].sort(([a], [b]) => (a < b ? -1 : 1)));
     }
   });
-  fc.assert(property, tries(30));
+  await fc.assert(property, tries(30));
   expect(hits).toBeGreaterThan(500);
 });

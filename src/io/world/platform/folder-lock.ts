@@ -65,20 +65,10 @@ function socketsFor(name: string): (() => Promise<Release | null>)[] {
   const address = filelessSocket(name);
   if (address === null) return [() => listenOnFile(join(tmpdir(), `${name}.sock`))];
   if (!REFUSES_TAKEN_ADDRESSES) return [async () => ((await isAnswered(address)) ? null : listenOn(address))];
-  // Node.js 20 fills an abstract address up with zeros, and later versions do not, which makes it another
-  // address. They listen on both. Bun refuses an address of the full length.
-  const takesBoth = IS_LINUX && !IS_BUN && Number.parseInt(process.versions.node, 10) >= 22;
-  return [...(takesBoth ? [() => listenOnPadded(address)] : []), () => listenOn(address)];
-}
-
-/** Early releases of Node.js 22 refuse the zeros. There, only flock keeps out a process of Node.js 20. */
-async function listenOnPadded(address: string): Promise<Release | null> {
-  try {
-    return await listenOn(address.padEnd(SOCKET_ADDRESS_BYTES, "\0"));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EINVAL") return () => Promise.resolve();
-    throw error;
-  }
+  // A node of 1.4.0 on Node.js 20 fills an abstract address up with zeros, which makes it another address. Bun refuses
+  // an address of that length.
+  const padded = IS_LINUX && !IS_BUN ? [address.padEnd(SOCKET_ADDRESS_BYTES, "\0")] : [];
+  return [...padded, address].map((each) => () => listenOn(each));
 }
 
 /** A socket file on which nobody answers is left over, and is taken over. */

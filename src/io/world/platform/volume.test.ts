@@ -17,7 +17,9 @@ const sized = (blockBytes: number) => ({ totalBytes: 100 * blockBytes, freeBytes
 
 function nodeTells(stats: { type: number; bsize: number; frsize?: number }): void {
   const counts = { blocks: 100, bfree: 20, bavail: 10, files: 0, ffree: 0 };
-  vi.spyOn(files, "statfs").mockResolvedValue({ ...counts, ...stats });
+  vi.spyOn(files, "statfs").mockResolvedValue({ ...counts, ...stats } as Awaited<
+    ReturnType<typeof files.statfs>
+  >);
   syncBuiltinESMExports();
 }
 

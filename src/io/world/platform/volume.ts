@@ -2,9 +2,8 @@
  * The size of a volume, and its free space.
  *
  * Linux counts blocks in units of `frsize`, while `bsize` is the best size of a transfer. Most file systems
- * make them equal, but the shared folders of Docker Desktop have 4 KiB and 1 MiB. Node.js 20 and 22, early
- * releases of 24, and Bun tell only `bsize`, so there the program `stat` is asked wherever the two may
- * differ.
+ * make them equal, but the shared folders of Docker Desktop have 4 KiB and 1 MiB. Bun tells only `bsize`,
+ * so there the program `stat` is asked wherever the two may differ.
  */
 import { execFile } from "node:child_process";
 import type { StatsFs } from "node:fs";
@@ -33,7 +32,7 @@ export async function volumeOf(path: string): Promise<Volume> {
   return { totalBytes: stats.blocks * blockBytes, freeBytes: stats.bavail * blockBytes };
 }
 
-async function blockBytesOf(path: string, stats: StatsFs & { readonly frsize?: number }): Promise<number> {
+async function blockBytesOf(path: string, stats: StatsFs): Promise<number> {
   const { type, bsize, frsize = 0 } = stats;
   if (frsize > 0) return frsize;
   if (!IS_LINUX || (type !== FUSE && bsize <= USUAL_BLOCK_BYTES)) return bsize;

@@ -46,12 +46,12 @@ describe("rebalancing", () => {
     expect(rebalance(shardsOn(2, 1), list("aaa"), busy).flat().sort()).toEqual([1, 3]);
   });
 
-  test("property: keeps replica and zone counts, and evens out loads where zones allow", () => {
+  test("property: keeps replica and zone counts, and evens out loads where zones allow", async () => {
     const cases = fc.record({
       zones: fc.array(fc.constantFrom("a", "b", "c", "d"), { minLength: 1, maxLength: 8 }),
       seeds: fc.array(fc.array(fc.nat({ max: 7 }), { minLength: 1, maxLength: 3 }), { maxLength: 12 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ({ zones, seeds }) => {
         const nodes = list(zones.join(""));
         const shards = seeds.map((seed) => [...new Set(seed.map((at) => nodeId((at % zones.length) + 1)))]);

@@ -409,13 +409,13 @@ const event = fc.oneof(
   fc.record({ alter: wishes, name: fc.constantFrom("spread", "ring") }),
 );
 
-test("random plans obey pins, change one voter per step, and converge (P1, P2, P6)", () => {
+test("random plans obey pins, change one voter per step, and converge (P1, P2, P6)", async () => {
   const history = [
     fc.array(site, { minLength: 4, maxLength: 9 }),
     fc.array(event, { maxLength: 6 }),
     fc.boolean(),
   ] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(...history, (sites, events, replans) => {
       const cluster = new PaperCluster(sites).create({ name: "spread", shards: 12 });
       cluster.create({ name: "ring", shards: 4, placement: "ring" });
@@ -461,9 +461,9 @@ test("random plans obey pins, change one voter per step, and converge (P1, P2, P
   );
 });
 
-test("loads are within a tenth of the weights, for keyspaces of any size (P7)", () => {
+test("loads are within a tenth of the weights, for keyspaces of any size (P7)", async () => {
   const weights = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 10, maxLength: 14 });
-  fc.assert(
+  await fc.assert(
     fc.property(weights, fc.constantFrom(8, 50, 400), (all, shards) => {
       const sites = all.map((weight) => ({ weight }));
       const cluster = new PaperCluster(sites.slice(0, 3));

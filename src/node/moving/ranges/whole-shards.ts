@@ -1,6 +1,5 @@
 /** Names the shards of a keyspace for commands that hold all of them (src/data/shard/transactions/whole-shards.ts). */
 import type { KeyspaceSpec } from "../../../api/keyspaces.ts";
-import { groupBy } from "../../../core/algorithms/maps.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { databaseAt } from "../../../core/keys/databases.ts";
 import { hasStep, shardOfKey } from "../../../core/placement/layout.ts";
@@ -40,7 +39,7 @@ const restsWith = (keyspace: KeyspaceSpec, shards: number): boolean =>
 export function forPresentShards(table: RoutingTable, call: DatabaseCall): DatabaseCall | null {
   if (!holdsWholeShard(call)) return call;
   const placed = call.args.map((arg, at) => ({ arg, database: databaseAt(call.database, at), at }));
-  const byKeyspace = groupBy(placed, ({ at, database }) =>
+  const byKeyspace = Map.groupBy(placed, ({ at, database }) =>
     table.keyspaceOfKey(call.args[at - (at % 2)]!, database),
   );
   if ([...byKeyspace.keys()].some((keyspace) => keyspace?.hasKeyGroups !== undefined && isMoving(keyspace)))

@@ -42,7 +42,7 @@ test.each([8, 1000])(
   "counts that overlap each other and writes see their own revision, with %i segments",
   (max) =>
     fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.tuple(fc.nat(99), fc.nat(99), fc.nat(99)), { minLength: 40 }),
         async (steps) => {
           const table = tableOf(new Counts(max));

@@ -244,9 +244,9 @@ test.each<[string, Actor[], object, typeof Shelf?]>([
     async ({ db }) => {
       const errors: unknown[] = [];
       await db.shelves.serve({ onError: (error) => errors.push(error) });
-      for (const [run, history] of fc
-        .sample(historyOf(actors, statements), { seed: 1, numRuns: RUNS })
-        .entries()) {
+      for (const [run, history] of (
+        await fc.sample(historyOf(actors, statements), { seed: 1, numRuns: RUNS })
+      ).entries()) {
         const { call } = db.shelves.get(`shelf ${run}`);
         const [self, map] = [{ total: 0 }, new Map<string, Row>()];
         const fresh = (): Frame => ({ self, rows: asTable(map) });
@@ -316,7 +316,7 @@ test("calls that share and keep rows do as with a map, or throw and change nothi
     await db.shelves.serve();
     const outcomes = new Set<string>();
     const histories = historyOf(["method", "method", "method", "reader"], { ...STATEMENTS, ...SHARING });
-    for (const [run, history] of fc.sample(histories, { seed: 1, numRuns: 4 * RUNS }).entries()) {
+    for (const [run, history] of (await fc.sample(histories, { seed: 1, numRuns: 4 * RUNS })).entries()) {
       const { call } = db.shelves.get(`shelf ${run}`);
       let [map, total] = [new Map<string, Row>(), 0];
       let isRow = false;
@@ -371,7 +371,10 @@ test("instances in rows keep their class through whatever a release without it d
         await server.drain();
         return [seen, expected];
       };
-      for (const block of fc.sample(blockOf({ move, regroup, tag, vote, grow }), { seed: 1, numRuns: 4 })) {
+      for (const block of await fc.sample(blockOf({ move, regroup, tag, vote, grow }), {
+        seed: 1,
+        numRuns: 4,
+      })) {
         await both(db, [["create", "a", 0]]);
         await both(old, [["get", "a", 0], ...block]);
         const [seen, expected] = await both(db, LIST);
@@ -385,7 +388,7 @@ test("a map that becomes a table, whose rows are then migrated, goes on as the m
     const migrate = (row: Row): void => void (row.group = 1 - row.group);
     const map = new Map(KEYS.map((key, at) => [key, newRow(at)]));
     const self = { total: 0 };
-    const blocks = fc.sample(blockOf(STATEMENTS), { seed: 1, numRuns: RUNS });
+    const blocks = await fc.sample(blockOf(STATEMENTS), { seed: 1, numRuns: RUNS });
     for (const [at, block] of [[], ...blocks.map((each) => [...each, ...LIST])].entries()) {
       const migrations = Object.fromEntries(Array.from({ length: at }, (_, step) => [step + 2, migrate]));
       class Release extends Shelf {

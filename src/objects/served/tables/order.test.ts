@@ -4,7 +4,7 @@ import { entriesInJson } from "../../../api/objects/indexes.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
 import { entriesOf } from "./order.ts";
 
-test("a node finds the same index entries in a row's JSON as its owner does in the decoded row", () => {
+test("a node finds the same index entries in a row's JSON as its owner does in the decoded row", async () => {
   const index = { id: 2, field: "a", isBuilt: true };
   const key = fc.constantFrom("a", "fields", "$date", "$set", "$map", "$bigint");
   const odd = fc.constantFrom(-0, Number.NaN, -Infinity, new Date(Number.NaN), "\0\ud800", "x".repeat(200));
@@ -17,5 +17,5 @@ test("a node finds the same index entries in a row's JSON as its owner does in t
     for (const text of [encodeValue(a), fields, `{"$map":{"class":"Post","fields":${fields}}}`])
       expect(entriesInJson(index, "k", JSON.parse(text))).toEqual(entriesOf(index, "k", decodeValue(text)));
   });
-  fc.assert(agree, { seed: 1, numRuns: 1000 });
+  await fc.assert(agree, { seed: 1, numRuns: 1000 });
 });

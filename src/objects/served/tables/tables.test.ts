@@ -242,8 +242,8 @@ test(
     const text = fc
       .tuple(fc.constantFrom(...starts), fc.string({ unit: fc.constantFrom(..."\0ab😀"), maxLength: 2 }))
       .map((parts) => parts.join(""));
-    const texts = fc.sample(text, { seed: 1, numRuns: 60 });
-    const ranges = fc.sample(
+    const texts = await fc.sample(text, { seed: 1, numRuns: 60 });
+    const ranges = await fc.sample(
       fc.dictionary(fc.constantFrom("from", "to", "after", "before"), text, { maxKeys: 2 }),
       { seed: 1, numRuns: 25 },
     );

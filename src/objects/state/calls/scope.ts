@@ -116,7 +116,8 @@ export const isInMethodBody = (): boolean => scopes().running !== undefined;
 export function resumedBy(): "promise" | "timer" | "callback" {
   const resource = asyncHooks()?.executionAsyncResource();
   const name = resource?.constructor?.name;
-  // From Node.js 24 on, promises are no resources. They run with an empty object, or between two timers with `process`.
+  // Promises are resources only while a hook tracks them. Otherwise they run with an empty object, or
+  // between two timers with `process`.
   const isNone = name === "process" || (name === "Object" && Object.keys(resource!).length === 0);
   if (name === "Promise" || isNone) return "promise";
   return name === "Timeout" || name === "Immediate" ? "timer" : "callback";
@@ -126,5 +127,5 @@ export function resumedBy(): "promise" | "timer" | "callback" {
 export function asyncStorage(): AsyncStorage<Scope | Callback> {
   const hooks = asyncHooks();
   if (hooks !== undefined) return (scopes().storage ??= new hooks.AsyncLocalStorage());
-  throw new KvorumError("bad-request", "Serving objects needs Node.js 20.19, 22.3 or later, or Bun.");
+  throw new KvorumError("bad-request", "Serving objects needs Node.js 26 or later, or Bun.");
 }

@@ -19,7 +19,9 @@ test("a long poll gets the lock when it is released, and the old token is fenced
   const refused = await endpoint.ask("POST", `${LOCK}/acquire?wait=10ms`, BOB);
   expect([refused.status, refused.code(), refused.text.includes("ann")]).toEqual([409, "locked", true]);
   const waiting = endpoint.ask("POST", `${LOCK}/acquire?wait=25s`, BOB);
-  await expect.poll(info).toMatchObject({ holders: [{ owner: "ann", token, value: "ä" }], waiting: 1 });
+  await expect
+    .poll(() => info())
+    .toMatchObject({ holders: [{ owner: "ann", token, value: "ä" }], waiting: 1 });
   expect((await endpoint.ask("GET", `${LOCK}/check?token=${token}`)).status).toBe(204);
   expect((await endpoint.ask("POST", `${LOCK}/release`, { token })).json()).toEqual({ released: true });
   expect((await waiting).json()).toEqual({ key: "other:report", token: expect.any(Number) });
@@ -45,10 +47,10 @@ test("a long poll ends when its caller leaves, and when the server closes", asyn
     signal: abort.signal,
   });
   const staying = endpoint.ask("POST", `${LOCK}/acquire?wait=25s`, BOB);
-  await expect.poll(info).toMatchObject({ waiting: 2 });
+  await expect.poll(() => info()).toMatchObject({ waiting: 2 });
   abort.abort();
   await expect(leaving).rejects.toThrow("abort");
-  await expect.poll(info).toMatchObject({ waiting: 1 });
+  await expect.poll(() => info()).toMatchObject({ waiting: 1 });
   await endpoint.close();
   expect((await staying).code()).toBe("closing");
 });

@@ -396,10 +396,10 @@ function corrupted(operations: readonly Operation[], seed: number, exchanges: nu
 }
 
 describe("compared with brute force", () => {
-  it.each(WORKLOADS)("agrees in all small histories of a %s", (_, model, fresh) => {
+  it.each(WORKLOADS)("agrees in all small histories of a %s", async (_, model, fresh) => {
     const kind = MODELS[model];
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.nat(),
         fc.integer({ min: 2, max: 4 }),
@@ -435,8 +435,8 @@ describe("compared with brute force", () => {
 
   it.each(WORKLOADS)(
     "accepts what a correct %s did, and refuses it with one impossible result",
-    (_, model, fresh) => {
-      fc.assert(
+    async (_, model, fresh) => {
+      await fc.assert(
         fc.property(
           fc.nat(),
           fc.integer({ min: 2, max: 12 }),

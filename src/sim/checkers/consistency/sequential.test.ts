@@ -120,10 +120,10 @@ const WORKLOADS: readonly (readonly [string, ModelName, () => Pick<Workload, "ne
 ];
 
 describe("compared with brute force", () => {
-  it.each(WORKLOADS)("agrees in all small histories of a %s", (_, model, fresh) => {
+  it.each(WORKLOADS)("agrees in all small histories of a %s", async (_, model, fresh) => {
     const kind = MODELS[model];
     let refused = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.nat(),
         fc.integer({ min: 2, max: 3 }),

@@ -6,7 +6,6 @@
  * version counts as a write. Operations without a version, or whose outcome is unknown, are passed over. A
  * session is the operations' `session`, or else their process.
  */
-import { groupBy } from "../../../core/algorithms/maps.ts";
 import { describeOperation } from "../../history/describe.ts";
 import type { HistoryKey, Operation } from "../../history/event.ts";
 import { token } from "../models/arguments.ts";
@@ -108,7 +107,7 @@ function checkPairs(operations: readonly Operation[], rule: Rule): Verdict {
 /** The versioned operations of each session and key. */
 function sessionsOf(operations: readonly Operation[]): Iterable<readonly Versioned[]> {
   const versioned = operations.filter(isVersioned).filter(({ outcome }) => outcome === "ok");
-  return groupBy(versioned, ({ session, key }) => `${token(session)} ${token(key)}`).values();
+  return Map.groupBy(versioned, ({ session, key }) => `${token(session)} ${token(key)}`).values();
 }
 
 function isVersioned(operation: Operation): operation is Versioned {
@@ -134,7 +133,7 @@ export function checkSessionGrowth(operations: readonly Operation[], keys: reado
   const own = operations.filter(
     ({ outcome, node, key }) => outcome === "ok" && node === undefined && keys.includes(key),
   );
-  const sessions = groupBy(own, ({ session, key }) => `session ${token(session)}, key ${token(key)}`);
+  const sessions = Map.groupBy(own, ({ session, key }) => `session ${token(session)}, key ${token(key)}`);
   return worst([...sessions].map(([name, session]) => checkSession(name, session)));
 }
 

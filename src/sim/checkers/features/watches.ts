@@ -2,7 +2,7 @@
  * Checks watch streams against each other and against client replies: a watcher receives every change once
  * and in one order, or else `compacted`.
  */
-import { getOrInsert, groupBy } from "../../../core/algorithms/maps.ts";
+import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Operation } from "../../history/event.ts";
 import { ACCEPTED, refused, type Verdict } from "../verdict.ts";
@@ -133,7 +133,7 @@ interface Known {
 
 /** Compares the changes with client replies: writes of unique values, and the last read of each key. */
 function contradiction(operations: readonly Operation[], knownOf: (key: string) => Known): string | null {
-  const byKey = groupBy(operations, ({ key }) => key);
+  const byKey = Map.groupBy(operations, ({ key }) => key);
   for (const [key, mine] of byKey) {
     const { changes, whole } = knownOf(String(key));
     const problem = wrongWrites(mine, changes, whole) ?? (whole ? wrongEnd(mine, changes) : null);

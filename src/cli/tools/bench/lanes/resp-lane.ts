@@ -122,7 +122,7 @@ export class RespLane implements Lane {
       for (const words of commands) socket.write(encodeCommand(words.map((word) => Buffer.from(word))));
       if (commands.length === 0) ready();
     });
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       try {
         scanner.push(chunk);
       } catch (error) {
