@@ -133,6 +133,14 @@ describe("a wrong command line is refused with what is wrong and what to do", ()
     [["status", "--url", "127.0.0.1:2", "-a", "127.0.0.1:3"], /both name the cluster/],
     [["serve", "--resp-port", "x"], /respPort \(--resp-port\): "x" is not valid; expected a port number/],
     [["serve", "--host", "0.0.0.0"], /can be reached from other machines/],
+    [["serve", "--storage-drain-when-full"], /--storage-drain-when-full no longer exists\n.*Remove it/],
+    [["serve", "--storage-compression-tables=false"], /--storage-compression-tables no longer exists/],
+    [["serve", "--no-storage-compression-tables"], /--no-storage-compression-tables no longer exists/],
+    [["backup", "b", "--strict"], /--strict no longer exists\n.*Write --test/],
+    [["doctor", "--strict"], /--strict no longer exists\n.*every warning counts/],
+    [["import", "f.jsonl", "--strict"], /--strict no longer exists\n.*every import is strict/],
+    [["sim", "--strict"], /--strict no longer exists\n.*without --sloppy/],
+    [["status", "--strict"], /unknown option '--strict'/],
     [["serve", "--resp-prt", "1"], /unknown option '--resp-prt'\n.*Did you mean --resp-port\?/],
   ])("%j", async (args, message) => {
     const { run, err } = fakeProcess();

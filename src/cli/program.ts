@@ -9,6 +9,7 @@ import { typedPath } from "./shared/input/text-file.ts";
 import { refuseTwoClusters } from "./shared/remote/both-variables.ts";
 import { adviceOnPlace, checkFlags } from "./shared/remote/command-line.ts";
 import { addRemoteOptions, forgetRemote, resolveRemote } from "./shared/remote/login.ts";
+import { upgradeStepOf } from "./shared/removed-flags.ts";
 import { printable } from "./shared/text/printable.ts";
 import { createStyle, wantsColour } from "./shared/text/style.ts";
 
@@ -390,7 +391,10 @@ function fromCommander(error: CommanderError, args: readonly string[]): CliError
     return new CliError(`${called} needs a subcommand`, `See \`${called} --help\`.`, EXIT.usage);
   }
   const [first, ...rest] = error.message.replace(/^error: /, "").split("\n");
-  const meant = adviceOnPlace(/^unknown option '([^'=]+)/.exec(first!)?.[1] ?? "") ?? rest.join(" ").trim();
+  const flag = /^unknown option '([^'=]+)/.exec(first!)?.[1] ?? "";
+  const step = upgradeStepOf(args.find((word) => !word.startsWith("-")) ?? "", flag);
+  if (step !== undefined) return new CliError(`${flag} no longer exists`, step, EXIT.usage);
+  const meant = adviceOnPlace(flag) ?? rest.join(" ").trim();
   const advice = `${meant === "" ? "" : `${meant.replace(/^\(|\)$/g, "")} `}See \`${called} --help\`.`;
   return new CliError(first!, advice, EXIT.usage);
 }

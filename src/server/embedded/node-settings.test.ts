@@ -19,3 +19,8 @@ test("a section that is no object is refused with the names of its options", () 
   // @ts-expect-error: as from JavaScript
   expect(() => readSettings({ dataDir: "d", tls: 42 })).toThrow("tls: expected an object with cert, key, ca");
 });
+
+test("an option that was removed is refused with the step to take", () => {
+  const settings = { dataDir: "d", storage: { compressionTables: false } as never };
+  expect(() => readSettings(settings)).toThrow(/storage.compressionTables: .* no longer exists.* remove it/);
+});

@@ -11,6 +11,7 @@ import {
   type ServerOptions,
 } from "../options/table.ts";
 import { containerMemory, fitToMemory } from "../options/memory.ts";
+import { IS_GONE, REMOVED_OPTIONS } from "../options/removed.ts";
 import type { NodeSettings } from "./settings.ts";
 
 /** Throws a definite `bad-request` that lists every problem. */
@@ -54,6 +55,7 @@ const DEFAULTS: ReadonlyMap<string, unknown> = new Map([
 
 /** A section such as `tls` is no option by itself. */
 function whyUnknown(name: string): string {
+  if (REMOVED_OPTIONS.includes(name)) return IS_GONE;
   const inner = OPTION_LEAVES.filter(({ path }) => path[0] === name).map(({ path }) => path[1]);
   return inner.length === 0 ? "there is no such option" : `expected an object with ${inner.join(", ")}`;
 }

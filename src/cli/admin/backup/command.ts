@@ -1,5 +1,5 @@
 /** `kvorum backup`: takes, lists, verifies and prunes backups. */
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import {
   type FailedBackup,
   type FinishedBackup,
@@ -96,13 +96,7 @@ export function defineBackup(backup: Command, context: CliContext): void {
     .description("Remove old backups, and what unfinished ones left behind.")
     .requiredOption(...KEEP_OPTION)
     .action(action(prune));
-  for (const each of [backup, ...backup.commands])
-    each
-      .option(...KEY_OPTION)
-      .addOption(new Option("--strict").hideHelp())
-      .on("option:strict", () => {
-        throw usage("--strict is gone, since every test fails on damaged keys", "Write --test.");
-      });
+  for (const each of [backup, ...backup.commands]) each.option(...KEY_OPTION);
   addHelp(backup, EXAMPLES, S3_HELP);
   for (const sub of backup.commands) addHelp(sub, examplesOf(sub, EXAMPLES), S3_HELP);
 }

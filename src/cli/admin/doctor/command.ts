@@ -1,6 +1,6 @@
 /** `kvorum doctor`: what is wrong with a cluster or a data directory, and what to do. */
 import { tmpdir } from "node:os";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { plural } from "../../../core/text/plural.ts";
 import { diagnose, type Problem } from "../../../node/report/diagnosis.ts";
 import { listOf } from "../../../node/report/phrases.ts";
@@ -23,7 +23,6 @@ interface DoctorFlags extends ReportFlags {
   readonly ignore?: readonly string[];
   readonly report?: string;
   readonly scratch?: string;
-  readonly strict?: true;
 }
 
 export function defineDoctor(doctor: Command, context: CliContext): void {
@@ -31,12 +30,9 @@ export function defineDoctor(doctor: Command, context: CliContext): void {
     .option(...URL_OPTION)
     .option("--json", "print JSON")
     .option("--ignore <codes>", "leave out the findings with these codes, separated by commas", wordList)
-    .addOption(new Option("--strict").hideHelp())
     .option("--report <file>", "write a file for a bug report, without keys, values, names or secrets")
     .option(...SCRATCH_OPTION)
     .action(async (paths: string[], flags: DoctorFlags) => {
-      if (flags.strict === true)
-        throw usage("--strict is gone: every warning counts for the exit code", "Leave it out.");
       if (flags.report !== undefined) {
         if (flags.json === true || flags.ignore !== undefined)
           throw usage(

@@ -152,6 +152,11 @@ describe("an option's value", () => {
     expect(warnings).toEqual([expect.stringMatching(/^storage.drainWhenFull .*: ignored/)]);
   });
 
+  it("ignores the variable of a removed option, and says that it can go", () => {
+    const { warnings } = load({}, { KVORUM_STORAGE_COMPRESSION_TABLES: "false" });
+    expect(warnings).toEqual([expect.stringMatching(/^KVORUM_STORAGE_COMPRESSION_TABLES: .* remove it$/)]);
+  });
+
   it("reads config files as editors save them, and alternative YAML syntax", () => {
     const text = "%YAML 1.1\n---\nraft: &raft { lease: no }\ndataDir: /srv/B\u00fccher\n";
     const expected = { dataDir: "/srv/B\u00fccher", raft: { lease: false } };

@@ -4,6 +4,7 @@
  */
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Document } from "yaml";
 import { fitToMemory } from "../../../server/options/memory.ts";
+import { IS_GONE, REMOVED_OPTIONS } from "../../../server/options/removed.ts";
 import {
   assembleOptions,
   contradictions,
@@ -17,7 +18,7 @@ import { type Environment, isServiceVariable, variable } from "../input/environm
 import { readTextFile } from "../input/text-file.ts";
 import { REMOTE_VARIABLES } from "../remote/login.ts";
 import { nearest } from "../text/suggest.ts";
-import { flagOf, pathOf, variableOf } from "./names.ts";
+import { flagOf, isRemoved, pathOf, variableOf } from "./names.ts";
 
 export interface Sources {
   /** By option path (`limits.maxConnections`), as given on the command line. */
@@ -135,6 +136,7 @@ function environmentLayer(env: Environment, problems: string[], warnings: string
     const leaf = byVariable.get(name);
     if (isServiceVariable(name, value)) ofServices.push(name);
     else if (leaf !== undefined) given.set(pathOf(leaf), { value, source: name });
+    else if (isRemoved(name)) warnings.push(`${name}: ignored, as ${IS_GONE}`);
     else {
       const option = misspelt(name, [...byVariable.keys()]);
       if (option === null) warnings.push(`${name}: ignored, as no option has this variable`);
@@ -150,9 +152,6 @@ function environmentLayer(env: Environment, problems: string[], warnings: string
     );
   return given;
 }
-
-/** Options of earlier releases, which do not keep a node from starting. */
-const REMOVED = ["storage.compressionTables", "storage.drainWhenFull"];
 
 function fileLayer(path: string | undefined, problems: string[], warnings: string[]): Map<string, Given> {
   const given = new Map<string, Given>();
@@ -187,8 +186,7 @@ function fileLayer(path: string | undefined, problems: string[], warnings: strin
       const name = `${prefix === "" ? "" : `${prefix}.`}${String(textOf(key, document))}`;
       const source = `${path}:${lineOf(key)}`;
       if (sections.has(name)) takeAll(value, name);
-      else if (REMOVED.includes(name))
-        warnings.push(`${name} (${source}): ignored, as this option no longer exists`);
+      else if (REMOVED_OPTIONS.includes(name)) warnings.push(`${name} (${source}): ignored, as ${IS_GONE}`);
       else if (!known.includes(name))
         problems.push(`${name} (${source}): no such option${meant(name, known)}`);
       else if (given.has(name)) problems.push(`${name} (${source}): is given twice`);

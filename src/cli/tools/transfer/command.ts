@@ -63,10 +63,6 @@ const withCommonOptions = (target: Command): Command =>
 export function defineImport(target: Command, context: CliContext): void {
   withCommonOptions(target)
     .option("--as-written", "store fields and rows as the file has them, whatever their class holds")
-    .addOption(new Option("--strict").hideHelp())
-    .on("option:strict", () => {
-      throw usage("--strict is gone, since every import is strict", "Leave it out.");
-    })
     .option("--live", "follow the changes of Redis until --switch; nothing expires here before")
     .addOption(
       new Option("--switch", "finish the live import that is running: set expiries, compare").conflicts([
