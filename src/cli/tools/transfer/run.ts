@@ -30,6 +30,7 @@ import { NameSet } from "./name-set.ts";
 import { matcherOf, NO_MATCH, scansFor } from "./objects/address.ts";
 import { ObjectExport, objectsText } from "./objects/export.ts";
 import { ObjectImport } from "./objects/import.ts";
+import { COPY_ADVICE } from "./objects/lines.ts";
 import { readKeys, scan } from "./reading.ts";
 import { type Counter, Findings, type TransferReport } from "./report.ts";
 import { databaseIn, keyspaceOf, openRedis, type RedisFlags, type Server } from "./server.ts";
@@ -421,6 +422,11 @@ async function exportVisible(
     }
   }
   await saveText(to, text(), context.stdout, flags.existing === "replace");
+  if (objects.unsettled.keys.size > 0)
+    throw new CliError(
+      `the export is written, but an import refuses it: ${plural(objects.unsettled.keys.size, "object")} ran messages meanwhile`,
+      `Export again while the objects rest, or ${COPY_ADVICE}.`,
+    );
   if (flags.match !== undefined && objects.objects + written === 0) report.say(`note: ${NO_MATCH}`);
   const ofObjects = objects.objects > 0 ? `${objectsText(objects.objects, objects.rows)} and ` : "";
   return `${ofObjects}${plural(written, "key")} written${unfit.keys.size > 0 ? `, ${unfit.summary} left out` : ""}`;

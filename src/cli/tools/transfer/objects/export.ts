@@ -19,11 +19,11 @@ export const objectsText = (objects: number, rows: number): string =>
 export class ObjectExport {
   objects = 0;
   rows = 0;
+  readonly unsettled: Findings;
   readonly #server: Server;
   readonly #reader: ObjectReader;
   readonly #renamed: (key: string) => string;
   readonly #unread: Findings;
-  readonly #unsettled: Findings;
   /** The prefixes of the keyspaces that have objects. In others, a key such as `alarms` is a program's own. */
   readonly #prefixes = new Set<string>();
   readonly #undecided: string[] = [];
@@ -35,7 +35,7 @@ export class ObjectExport {
     this.#server = server;
     this.#reader = new ObjectReader(server.link, report);
     this.#renamed = renamed;
-    this.#unsettled = new Findings(report, "unsettled:");
+    this.unsettled = new Findings(report, "unsettled:");
     this.#unread = new Findings(report, "copying as stored, not as an object:");
   }
 
@@ -46,7 +46,7 @@ export class ObjectExport {
       this.objects > Number(keysOf(address)[0] === this.#lastKey);
     return async () =>
       (await receivers()).filter(mayHaveSender).map((address) => {
-        this.#unsettled.add(address.prefix + binaryOf(address.name), UNSETTLED);
+        this.unsettled.add(address.prefix + binaryOf(address.name), UNSETTLED);
         const line = {
           ...named(address, this.#renamed(address.prefix)),
           type: address.type,

@@ -249,7 +249,10 @@ describe("a served object", () => {
       beforeCommands(
         async ([command, key]) => command === "HLEN" && key === `channels:served/{${name}}` && tell(),
       );
-      expect(await run("import - --existing replace", await all(), 1)).toContain("repeat or lose");
+      const cli = fakeProcess({ env: { KVORUM_ADDRESS: nodes[0]!.addresses.resp! } });
+      expect(await cli.run("export", "-", "--match", `*{${name}}*`)).toBe(1);
+      expect(cli.err()).toContain("an import refuses it: 1 object ran messages");
+      expect(await run("import - --existing replace", cli.out(), 1)).toContain("repeat or lose");
     },
   );
 
