@@ -170,7 +170,7 @@ function addMaintenance(node: Command, context: CliContext): void {
       context.stdout.write(okLine(context.style, detail));
     });
   addHelp(maintenance, [
-    ["kvorum node maintenance n2 on", "before you stop it"],
+    ["kvorum node maintenance n2 on", "before ok-to-stop"],
     ["kvorum node maintenance n2 off", "once it is back"],
   ]);
 }
