@@ -18,7 +18,7 @@
  * owner, as the peers' servers are; RivetKit's includes its engine. Neither peer replicates. `--smoke`
  * only shows that the program works: see lib/smoke.mjs.
  */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster, profileFlags, sleep, ticks } from "./lib/cluster.mjs";

@@ -89,7 +89,8 @@ describe("the state", () => {
   });
 
   test.each<typeof script>([
-    (self) => inspect(self, { depth: null }),
+    // Node.js marks each proxy as such, which also moves its line breaks.
+    (self) => inspect(self, { depth: null }).replaceAll(/Proxy|[()\s]/g, ""),
     ({ list, map, set }) => [{ ...list[0] }, [...list.entries()], new Map(map), new Set(set)],
     ({ list, set }) => [set.add(list[0]).has(list.at(0)), list.includes([...set][1]), list.indexOf({ n: 1 })],
     ({ list, map }) => [list.push(map.get("a"), {}), list.lastIndexOf(map.get("a")), list.indexOf(list[2])],

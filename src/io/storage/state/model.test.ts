@@ -137,7 +137,7 @@ test("random histories on the simulated store agree with a plain map", async () 
   const property = fc.property(fc.integer(), fc.array(step, { maxLength: 60 }), (seed, steps) =>
     new Play(simulatedStage(seed)).run(steps),
   );
-  await expect(await fc.assert(property, tries(150, 4000))).resolves.toBeUndefined();
+  await expect(fc.assert(property, tries(150, 4000))).resolves.toBeUndefined();
 });
 
 test("random histories on the level store agree with a plain map", async () => {
@@ -152,5 +152,5 @@ test("random histories on the level store agree with a plain map", async () => {
       await rm(folder, { recursive: true });
     }
   });
-  await expect(await fc.assert(property, tries(4, 120))).resolves.toBeUndefined();
+  await expect(fc.assert(property, tries(4, 120))).resolves.toBeUndefined();
 });
