@@ -24,8 +24,9 @@ export function dropExternal(
     if (!result.ok || present !== group) return done(result);
     return engine.erase(name, (problem) => {
       const left = `etcd may still have keys of "${name}". To delete them, create it and drop it again`;
-      if (problem === null) done(result);
-      else if (force) done({ ...result, detail: `${result.detail}; ${left}` });
+      // The catalog says that the data stays, as it does after a drop through a node of 1.4.0.
+      if (problem === null) done({ ...result, detail: `keyspace ${name} is dropped, with its data in etcd` });
+      else if (force) done({ ...result, detail: `keyspace ${name} is dropped; ${left}` });
       else fail(`The keyspace was dropped, but ${left}. ${problem}`);
     });
   };

@@ -253,9 +253,9 @@ describe.skipIf(lacks("etcd"))("specific to etcd", () => {
     const count = async (folder: string) =>
       (await etcd.call("kv/range", within(`/kvorum/config/${folder}/`))).count;
     await expect.poll(async () => [await count("keys"), await count("due")]).toEqual(["1", undefined]);
-    expect(await kvorum("keyspace drop config --yes")).toMatch(/data stays in etcd/);
+    expect(await kvorum("keyspace drop config --yes")).toMatch(/with its data in etcd/);
     expect(await redis.get("config:kept")).toBeNull();
     await kvorum(create);
-    expect(await redis.get("config:kept")).toBe("yes");
+    expect(await redis.get("config:kept")).toBeNull();
   });
 });
