@@ -29,7 +29,9 @@ export class MissingStep extends Error {
 }
 
 export const isOnMachine = (machine: string, name: string): boolean =>
-  name === machine || name.replace(/\.\d+$/, "") === machine;
+  name === machine || machineOf(name) === machine;
+
+export const machineOf = (name: string): string => name.replace(/\.\d+$/, "");
 
 export const spansMachines = ({ machine }: Safeguards, members: Cluster["members"]): boolean =>
   members.some(({ name }) => !isOnMachine(machine, name));

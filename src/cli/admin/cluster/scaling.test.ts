@@ -1,6 +1,7 @@
 /** What commands say and do about replicas, shards and regions. */
 import { Readable } from "node:stream";
 import { afterEach, describe, expect, it } from "vitest";
+import type { NodeId } from "../../../core/ids.ts";
 import type { Move, Plan, Shortfall } from "../../../api/plan.ts";
 import type { NodeStatus } from "../../../api/status.ts";
 import { groupId } from "../../../core/ids.ts";
@@ -179,6 +180,25 @@ describe("kvorum node remove, below a keyspace's replicas,", () => {
     expect(node.adminRequests.filter((request) => !("dryRun" in request))).toEqual([]);
     expect((await says("node remove n3 --no-wait --yes")).code).toBe(0);
   });
+
+  it("counts on no successor that is down", async () => {
+    const { node, change, says } = await plannedCluster();
+    const nodes = node.state.nodes.map((info) => ({ ...info, up: true }));
+    change({ nodes: [...nodes, { ...nodes[0]!, id: 4 as NodeId, name: "n4", up: false }] });
+    expect((await says("node remove n3 --no-wait")).err).toContain("default will have 2 replicas");
+  });
+
+  it("suggests no other node for one that has left", async () => {
+    const { says } = await plannedCluster();
+    expect((await says("node remove n4")).err).toMatch(/no node named n4\n.*it has left/);
+  });
+});
+
+it("node add tells a lone node to take its cluster's id first", async () => {
+  const { node, change, says } = await plannedCluster();
+  expect((await says("node add n4")).out).not.toContain("--cluster-id");
+  change({ nodes: node.state.nodes.slice(0, 1) });
+  expect((await says("node add n4")).out).toContain(`--cluster-id ${node.state.cluster}`);
 });
 
 it("resharding shows in status, explain and a dry run, and is waited for", async () => {

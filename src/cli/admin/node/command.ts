@@ -4,6 +4,7 @@ import type { NodeInfo, NodeStatus } from "../../../api/status.ts";
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
 import { plural } from "../../../core/text/plural.ts";
 import type { ClusterView } from "../../../node/report/cluster-view.ts";
+import { machineOf } from "../../../node/cluster/safeguards.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, messageOf, usage } from "../../shared/failure.ts";
 import { addHelp, command, type ReportFlags, URL_OPTION, type UrlFlag } from "../../shared/help.ts";
@@ -194,7 +195,7 @@ function addAdd(node: Command, context: CliContext): void {
         throw new CliError(notJoined(status).message, "Name a member with --url.");
       const namesake = status.nodes.find((info) => info.name === name);
       if (namesake !== undefined) throw nameTaken(namesake, status.nodes);
-      context.stdout.write(addText(name, status.nodes, url.startsWith("https:"), context));
+      context.stdout.write(addText(name, status, url.startsWith("https:"), context));
     });
   addHelp(add, [["kvorum node add n4", ""]]);
 }
@@ -218,7 +219,7 @@ function nameTaken({ name, up, leaving }: NodeInfo, nodes: readonly NodeInfo[]):
 
 function addText(
   name: string,
-  nodes: readonly NodeInfo[],
+  { nodes, cluster }: NodeStatus,
   isEncrypted: boolean,
   { style }: CliContext,
 ): string {
@@ -236,7 +237,13 @@ function addText(
     `Where the cluster's authority is kept, issue a certificate. Then copy kvorum-certs/${name} to where the node starts:`,
     `kvorum certs issue ${name}=${isLocal ? "localhost" : "HOST"}`,
   );
+  const machine = machineOf(nodes[0]!.name);
+  const identity = step(
+    `${machine} admits other machines only if it knows its cluster's id. Unless it has this option, restart it with:`,
+    `--cluster-id ${cluster!}`,
+  );
   return [
+    ...(nodes.every((info) => machineOf(info.name) === machine) ? [identity] : []),
     ...(isEncrypted ? [certificate] : []),
     step(
       isLocal

@@ -7,7 +7,7 @@ import { plural } from "../../../core/text/plural.ts";
 import { alike, listOf, sentence } from "../../../node/report/phrases.ts";
 import { storesData } from "../../../node/report/redundancy.ts";
 import type { CliContext } from "../../shared/context.ts";
-import { CliError, messageOf } from "../../shared/failure.ts";
+import { CliError, usage, messageOf } from "../../shared/failure.ts";
 import { addHelp, command, URL_OPTION } from "../../shared/help.ts";
 import { durationOf } from "../../shared/input/duration-flag.ts";
 import { poll } from "../../shared/progress/poll.ts";
@@ -17,7 +17,6 @@ import { administer, fetchPlan, type Reached, reachNode } from "../../shared/rem
 import { okLine, warningLine } from "../../shared/text/output.ts";
 import { printable } from "../../shared/text/printable.ts";
 import { DRY_RUN_OPTION, showPlan } from "../keyspace/dry-run.ts";
-import { requireNode } from "./names.ts";
 import { urlsBeside } from "./waiting.ts";
 
 interface RemoveFlags {
@@ -51,7 +50,13 @@ async function removeNode(name: string, flags: RemoveFlags, context: CliContext)
   const timeout = durationOf("--timeout", flags.timeout, 0) ?? Infinity;
   const reached = await reachCurrent(flags.url, context);
   const { url, status } = reached;
-  const node = requireNode(status, name);
+  const node = status.nodes.find((info) => info.name === name);
+  // No other name is suggested: someone who repeats the command would be led to remove a second node.
+  if (node === undefined)
+    throw usage(
+      `the cluster has no node named ${name}`,
+      `If it was being removed, it has left. The nodes: ${listOf(status.nodes.map((info) => info.name))}.`,
+    );
   const { id } = node;
   const request = { type: "node-remove", node: name } as const;
   if (flags.dryRun === true) return showPlan(context, reached, request);
@@ -154,7 +159,7 @@ async function confirmLosses(
 
 /** Needs no planner, so it also warns before an upgrade is finished. */
 function lostReplicas({ nodes, keyspaces }: NodeStatus, node: NodeInfo): string[] {
-  const staying = nodes.filter((info) => info.id !== node.id && storesData(info) && info.lost !== true);
+  const staying = nodes.filter((info) => info.id !== node.id && storesData(info) && info.up);
   const short = keyspaces.flatMap(({ name, replicas, regions, shardList }) => {
     const left = staying.filter(({ region = "" }) => regions?.includes(region) ?? true).length;
     const isHolder = shardList.some((shard) => shard.replicas.includes(node.id));
