@@ -49,8 +49,10 @@ describe("commands over RESP", () => {
   });
 
   it("end with 1 when a condition keeps set from writing", async () => {
-    const node = await resp("$-1\r\n", "$-1\r\n");
+    const node = await resp("$-1\r\n", "$1\r\nw\r\n", "$-1\r\n", "$-1\r\n");
     expect(await fakeProcess().run("set", "-a", node.address, "k", "v", "NX")).toBe(1);
+    expect(await fakeProcess().run("set", "-a", node.address, "k", "v", "NX", "GET")).toBe(1);
+    expect(await fakeProcess().run("set", "-a", node.address, "k", "v", "XX", "GET")).toBe(1);
     expect(await fakeProcess().run("set", "-a", node.address, "k", "v", "NX", "GET")).toBe(0);
   });
 
@@ -117,6 +119,7 @@ describe("kvorum shell", () => {
     ["open quotes", 'set "open', [], "line 1 failed"],
     ["a lost connection", "multi\nincr a", ["+OK\r\n", null], "Nothing since MULTI has run"],
     ["an error within EXEC", "multi\nexec", ["+OK\r\n", "*1\r\n-ERR no\r\n"], "line 2 failed"],
+    ["an EXEC that WATCH has stopped, in RESP3", "multi\nexec", ["+OK\r\n", "_\r\n"], "line 2 failed"],
     ["an EXEC that WATCH has stopped", "multi\nexec", ["+OK\r\n", "*-1\r\n"], "line 2 failed"],
     ["an exit within MULTI", "multi\nexit", ["+OK\r\n"], "ends inside a transaction"],
   ])("stops a file at %s", async (_, input, replies, message) => {

@@ -60,8 +60,10 @@ export function defineSet(set: Command, context: CliContext): void {
     .passThroughOptions()
     .action(async (key: string, value: string | undefined, rest: string[], flags: ExecFlags) => {
       const reply = await run(["set", key, ...(value === undefined ? [] : [value]), ...rest], flags, context);
+      const has = (option: string): boolean => rest.some((word) => word.toLowerCase() === option);
       // With GET, the reply is the former value.
-      if (reply === null && !rest.some((word) => word.toLowerCase() === "get"))
+      const existed = reply !== null;
+      if (has("get") ? has(existed ? "nx" : "xx") : reply === null)
         throw new CliError(
           "the key was not set, as the condition does not hold",
           "Where that is no failure, use `kvorum exec set`.",

@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
-import { Failure, NullArray, type Reply } from "../../../core/reply.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
 import { splitLine } from "../../../core/text/split-line.ts";
 import { TextError } from "../../../core/text/text.ts";
 import type { Address } from "../../../core/world.ts";
@@ -109,7 +109,7 @@ async function runLine(
     const reply = await session.send(first, args);
     const text = formatReply(reply);
     context.stdout.write(`${reply instanceof Failure ? context.style.red(text) : text}\n`);
-    return hasFailed(reply) || (first === "exec" && reply instanceof NullArray) ? "failed" : "done";
+    return hasFailed(reply) || (first === "exec" && !Array.isArray(reply)) ? "failed" : "done";
   } catch (error) {
     context.stdout.write(`${context.style.red(`(error) ${printable(messageOf(error))}`)}\n`);
     return "failed";
