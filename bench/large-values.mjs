@@ -82,7 +82,7 @@ class Client {
   /** @param {number} port */
   constructor(port) {
     this.socket = connect({ port, host: "127.0.0.1", noDelay: true });
-    this.socket.on("data", (reply) => this.answer(reply));
+    this.socket.on("data", (/** @type {Buffer} */ reply) => this.answer(reply));
   }
 
   /** @type {(key: string, value: string | Buffer) => Promise<void>} */

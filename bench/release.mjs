@@ -10,6 +10,6 @@ import { ROOT } from "../scripts/ensure.mjs";
 import { ARGUMENTS } from "./lib/smoke.mjs";
 
 const { distOf, LAST_RELEASE } = await import("../test/cluster/released.testkit.ts");
-const commit = ARGUMENTS[0]?.startsWith("-") === false ? ARGUMENTS.shift() : LAST_RELEASE;
+const commit = (ARGUMENTS[0]?.startsWith("-") ? undefined : ARGUMENTS.shift()) ?? LAST_RELEASE;
 ARGUMENTS.push(distOf(commit, ROOT), join(ROOT, "dist"));
 await import("./builds.mjs");

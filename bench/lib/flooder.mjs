@@ -48,7 +48,7 @@ function pipeline({
   };
   socket.write(login);
   fill();
-  socket.on("data", (chunk) => {
+  socket.on("data", (/** @type {Buffer} */ chunk) => {
     if (/^(-[A-Z]{3,} |HTTP\/1.1 [45])/.test(chunk.toString("latin1", 0, 16))) return;
     answered += replies(chunk);
     room += replies(chunk);

@@ -154,7 +154,7 @@ function finish() {
   process.send?.(report());
   for (const connection of connections) connection.close();
   clock.close();
-  process.disconnect();
+  process.disconnect?.();
 }
 
 /**

@@ -40,9 +40,9 @@ export const NAMES: readonly string[] = Object.keys(EXERCISES);
 
 interface Options {
   /** By default, those of all runs of the exercise. */
-  readonly seeds?: readonly number[];
+  readonly seeds?: readonly number[] | undefined;
   /** Shows every message and timer. */
-  readonly messages?: boolean;
+  readonly messages?: boolean | undefined;
 }
 
 interface Run {
