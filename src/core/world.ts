@@ -203,10 +203,18 @@ export interface Store {
    * Absent in stores without such checks.
    */
   onDamaged?(listener: (error: DiskError) => void): void;
+  /** Begins the daily sweep for deleted values. Absent in wrappers, and in stores that keep none. */
+  startSweeping?(sweepFile: FileSweep): void;
   /** Absent in wrappers, and in stores that verify all their files whenever they open. */
   readonly verification?: Verification;
   close(done: Done): void;
 }
+
+/**
+ * Removes the deleted values from the last shared value file whose number is below `below`. Answers with that number,
+ * with 0 if there is no such file, or with null if it has to wait.
+ */
+export type FileSweep = (below: number, done: Done<number | null>) => void;
 
 /** Lets a start rely on what was verified before it. */
 export interface Verification {

@@ -88,8 +88,8 @@ export class Load {
 }
 
 export const logOf = (node: TestNode): string => readFileSync(`${node.directory}.log`, "utf8");
-/** Earlier releases ignore the notes on recent starts, and a node makes its ballast once it has run for a minute. */
-const INCIDENTAL_FILES = ["starts.json", "running", "ballast"];
+/** Earlier releases ignore the notes on starts and sweeps, and a node makes its ballast once it has run for a minute. */
+const INCIDENTAL_FILES = ["starts.json", "swept.json", "running", "ballast"];
 export const filesOf = (node: TestNode): string[] =>
   readdirSync(node.directory).filter((file) => !INCIDENTAL_FILES.includes(file));
 export const urlOf = (node: TestNode): string => `http://127.0.0.1:${node.ports.http}`;

@@ -61,6 +61,7 @@ import { type Mark, type Marks, MARKS_GROUP } from "../replicas/rollback/marks.t
 import { shardStateOf } from "../replicas/shard-applier.ts";
 import { Copies } from "../replicas/storage/copies.ts";
 import { LogCompaction } from "../replicas/storage/log-compaction.ts";
+import { LogSweep } from "../replicas/storage/log-sweep.ts";
 import type { OpenStorage } from "../replicas/storage/open-storage.ts";
 import { SizeReporter } from "../replicas/storage/size-reporter.ts";
 import { type SpeedReport, SlowNodes } from "../cluster/slow/slow-nodes.ts";
@@ -112,6 +113,7 @@ export class Running {
   readonly splitter: Splitter;
   readonly #peers: PeerBook;
   readonly #compaction: LogCompaction;
+  readonly #logSweep: LogSweep;
   readonly #marks: MarkExchange;
   readonly #comparisons: Comparisons;
   #hasSymbolTables = false;
@@ -229,6 +231,7 @@ export class Running {
       givesWay: (id, group) => this.withdrawal.givesWay(id, group),
     });
     this.#compaction = new LogCompaction(node, this.storage);
+    this.#logSweep = new LogSweep(node, world.disk, this.storage);
     this.router = new Router(node, {
       loop,
       quarantine,
@@ -570,6 +573,7 @@ export class Running {
     this.space.sweep();
     this.slow.sweep();
     this.#sizes.sweep();
+    this.#logSweep.tick(this.space.room);
     this.#upgradeStore();
     this.#host.requests.deadlines.findStalls();
     this.quarantine.sweep();

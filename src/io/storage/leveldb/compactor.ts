@@ -161,9 +161,10 @@ export class Compactor {
   /**
    * LevelDB rewrites a table of the deepest level only to merge another into it, and the write buffer may be
    * flushed straight to that level. So the buffer is flushed first, and then a table is made that spans the
-   * range: it deletes an absent key at each end.
+   * range: it deletes an absent key at each end. Those deletions may be dropped on their way down, so a table is
+   * sure to be rewritten only if it has one of the `touched` keys, which are written again as they are.
    */
-  async compact({ from, to }: Span): Promise<void> {
+  async compact({ from, to }: Span, touched: readonly Uint8Array[] = []): Promise<void> {
     const database = this.#database;
     this.#samples.length = 0;
     await database.flush();
@@ -172,6 +173,11 @@ export class Compactor {
       for (let key of [from, to]) {
         while (level.getSync(key) !== undefined) key = Buffer.concat([key, Uint8Array.of(0)]);
         batch.del(key);
+      }
+      for (const key of touched) {
+        const value = level.getSync(key);
+        if (value === undefined) batch.del(key);
+        else batch.put(key, value);
       }
       return batch.write({ sync: true });
     });

@@ -169,6 +169,10 @@ export class Database {
     if ((await volumeOf(this.#path)).freeBytes >= 2 * this.#settings.writeBufferSize) await this.flush();
   }
 
+  get folder(): string {
+    return this.#path;
+  }
+
   /** Whether work in the background may go on. Closing sets `failure` as well. */
   get isWorking(): boolean {
     return this.failure === null;
@@ -185,13 +189,17 @@ export class Database {
     return (await volumeOf(this.#path)).freeBytes >= WORKING_SPACE * this.#settings.writeBufferSize;
   }
 
-  /** Reopens the store if its manifest and `LOG` have doubled, and have grown by `maxHistoryBytes`. */
-  async trimHistory(maxHistoryBytes: number): Promise<void> {
-    if (this.#checkpoint !== null && !(await this.drain())) return;
+  /**
+   * Reopens the store if its manifest and `LOG` have doubled, and have grown by `maxHistoryBytes`; with null, in any
+   * case. Returns whether it has, after which neither names a key that no table holds.
+   */
+  async trimHistory(maxHistoryBytes: number | null): Promise<boolean> {
+    if (this.#checkpoint !== null && !(await this.drain())) return false;
     await this.#removeCheckpoint();
     const grown = (await this.#historyBytes()) - this.#openedBytes;
-    if (grown < Math.max(maxHistoryBytes, this.#openedBytes)) return;
-    if (!(await this.drain()) || !(await this.hasWorkingSpace())) return;
+    if (maxHistoryBytes !== null && grown < Math.max(maxHistoryBytes, this.#openedBytes)) return false;
+    if (!(await this.drain()) || !(await this.hasWorkingSpace())) return false;
+    const original = this.level;
     const manifest = new Manifest(this.#path);
     try {
       await mkdir(join(this.#path, CHECKPOINT), PRIVATE_FOLDER);
@@ -202,6 +210,7 @@ export class Database {
       // A snapshot of the checkpoint keeps it until a later call.
       if (await this.drain()) await this.#removeCheckpoint();
     }
+    return this.level !== original;
   }
 
   async close(): Promise<void> {
@@ -297,7 +306,10 @@ export class Database {
       if (table !== null && !manifest.tables.has(table)) await rm(join(this.#path, name));
     }
     this.#tables.forgetAllBut(manifest.tables);
+    // LevelDB would carry over the keys at which its last compactions ended. Opening condenses a bloated manifest.
+    if (!manifest.isBloated) await manifest.condense();
     this.level = await openComplete(this.#path, this.#settings, manifest, lastSequence);
+    await rm(join(this.#path, "LOG.old"), { force: true });
     this.#openedBytes = await this.#historyBytes();
   }
 

@@ -1,12 +1,15 @@
 /** Decides when an open store compacts and reopens, and runs one such task at a time. */
 import type { Compactor, Scan } from "./compactor.ts";
 import type { Database } from "./database.ts";
+import { Sweeper } from "./sweeper.ts";
 
 export interface MaintenanceOptions {
   /** By how much LevelDB's manifest and `LOG` grow together before both are begun anew. */
   readonly maxHistoryBytes: number;
   /** How often their sizes are checked. */
   readonly historyCheckMs: number;
+  /** The time of day, which says when a sweep is due. */
+  readonly now: () => number;
   /** Called when work in the background failed without harm to the store. It is tried again later. */
   readonly onMaintenanceFailed: (error: Error) => void;
 }
@@ -20,10 +23,9 @@ const INSPECT_AFTER_MS = 50;
 /** Inspecting and compacting for scans pause this many times as long as they took. */
 const PAUSE_RATIO = 10;
 const MAX_PAUSE_MS = 60_000;
-/** A view that was pinned more briefly has kept few tables, which can wait for the periodic check. */
-const LONG_PIN_MS = 1000;
 
 export class Maintenance {
+  readonly sweeper: Sweeper;
   readonly #database: Database;
   readonly #compactor: Compactor;
   readonly #options: MaintenanceOptions;
@@ -39,10 +41,10 @@ export class Maintenance {
     this.#database = database;
     this.#compactor = compactor;
     this.#options = options;
+    const run = (task: () => Promise<void>): Promise<void> => this.run("sweep", task);
+    this.sweeper = new Sweeper({ database, compactor, now: options.now, run });
     const removeUnpinned = (): void => void this.run("unpinned", () => database.removeUnpinned());
-    database.views.onUnpinned = (pinnedMs) => {
-      if (pinnedMs >= LONG_PIN_MS) removeUnpinned();
-    };
+    database.views.onUnpinned = removeUnpinned;
     const check = (): void => {
       void this.run("split", async () => {
         if ((await database.manifest()).hasEverSplit) onSplitKey();
@@ -51,13 +53,14 @@ export class Maintenance {
       removeUnpinned();
       this.freeCleared();
       this.#freeReplaced();
+      this.sweeper.wake();
     };
     this.#timer = setInterval(check, options.historyCheckMs).unref();
   }
 
   /** Queues a task, unless one of its kind is waiting. Never rejects. */
   run(
-    kind: "history" | "scan" | "cleared" | "replaced" | "reclaim" | "range" | "unpinned" | "split",
+    kind: "history" | "scan" | "cleared" | "replaced" | "reclaim" | "range" | "unpinned" | "split" | "sweep",
     task: () => Promise<void>,
   ): Promise<void> {
     if (this.#waiting.has(kind)) return Promise.resolve();
@@ -115,7 +118,8 @@ export class Maintenance {
   async #trimHistory(): Promise<void> {
     if (this.#checksToSkip-- > 0) return;
     this.#checksToSkip = CHECKS_SKIPPED_AFTER_FAILURE;
-    await this.#database.trimHistory(this.#options.maxHistoryBytes);
+    if (!this.sweeper.awaitsReopening) await this.#database.trimHistory(this.#options.maxHistoryBytes);
+    else if (await this.#database.trimHistory(null)) await this.sweeper.onReopened();
     this.#checksToSkip = 0;
   }
 }

@@ -239,20 +239,29 @@ export class LevelView {
   }
 }
 
+/** A view that is pinned more briefly keeps few replaced tables. */
+const LONG_PIN_MS = 1000;
+
 /** Keeps the first rule for the views of one store. */
 export class LevelViews {
-  /** Called when a view that was pinned for this long has ended. */
-  onUnpinned: (pinnedMs: number) => void = () => undefined;
+  /** Called when a view that was pinned for long has ended. */
+  onUnpinned: () => void = () => undefined;
+  readonly #pinnedAt = new Map<LevelView, number>();
   readonly #unpinned = new Set<LevelView>();
   /** The view that no finished write has outdated. */
   #current: LevelView | null = null;
+
+  get isPinnedLong(): boolean {
+    return [...this.#pinnedAt.values()].some((at) => performance.now() - at >= LONG_PIN_MS);
+  }
 
   /** The caller releases it. */
   acquire(level: Level): LevelView {
     if (this.#current?.level === level) return this.#current.acquire();
     const view = new LevelView(level, (pinnedMs) => {
       if (this.#current === view) this.#current = null;
-      if (!this.#unpinned.delete(view)) this.onUnpinned(pinnedMs);
+      this.#pinnedAt.delete(view);
+      if (!this.#unpinned.delete(view) && pinnedMs >= LONG_PIN_MS) this.onUnpinned();
     });
     this.#unpinned.add(view);
     return (this.#current = view).acquire();
@@ -264,7 +273,10 @@ export class LevelViews {
    */
   async change(work: () => Promise<void>): Promise<void> {
     const outdated = [...this.#unpinned].filter((view) => view !== this.#current);
-    for (const view of outdated) this.#unpinned.delete(view);
+    for (const view of outdated) {
+      this.#unpinned.delete(view);
+      this.#pinnedAt.set(view, performance.now());
+    }
     await Promise.all(outdated.map((view) => view.pin()));
     await work().finally(() => (this.#current = null));
   }

@@ -146,6 +146,10 @@ export class WriteAheadLog {
   #next: NextSegment = { type: "none" };
   /** Preparing the next segment failed, so it is retried only when a batch needs it. */
   #prepareRefused = false;
+  /** Segments up to this one are left as soon as the next is ready, full or not. */
+  #retired = 0;
+  /** The newest segment that may have records of a dropped group. */
+  #droppedIn = 0;
   /** Groups dropped while records of them may be under way. */
   readonly #dropped = new Set<GroupId>();
   /** The groups that have a checkpoint in the last batch. */
@@ -226,6 +230,7 @@ export class WriteAheadLog {
     if (this.#busy) this.#dropped.add(group);
     this.#fresh = this.#fresh.filter((other) => other !== group);
     this.#retention.drop(group);
+    this.#droppedIn = this.#current.number;
   }
 
   /**
@@ -235,6 +240,28 @@ export class WriteAheadLog {
   relieve(): void {
     const newest = this.#closed.at(-1);
     if (newest !== undefined) this.#press(this.#retention.startingUpTo(newest.number));
+  }
+
+  get hasDroppedRecords(): boolean {
+    return (this.#closed[0] ?? this.#current).number <= this.#droppedIn;
+  }
+
+  get currentSegment(): number {
+    return this.#current.number;
+  }
+
+  /**
+   * Frees the segments up to `last`, which may be the current one, whatever the log's size. Each call requests the
+   * checkpoints that free the oldest, so call again until it returns true. No append waits or fails because of it.
+   */
+  retire(last: number): boolean {
+    const oldest = (this.#closed[0] ?? this.#current).number;
+    if (oldest > last) return true;
+    this.#retired = last;
+    if (this.#closing === null) this.#prepareEarly();
+    if (this.#current.number > last || this.#next.type === "ready")
+      this.#press(this.#retention.startingUpTo(oldest));
+    return false;
   }
 
   /** Updates `latency` while there are no appends, by writing the end mark durably. */
@@ -350,8 +377,9 @@ export class WriteAheadLog {
     this.latency.begin(this.#allowance);
     // Use up a segment created under a larger size setting: on a full disk there may be no other.
     const fits = position + bytes <= Math.max(this.#segmentBytes, this.#current.bytes);
+    const leaves = this.#current.number <= this.#retired && this.#next.type === "ready";
     // An empty segment takes a batch of any size: its file grows.
-    if (fits || position === SEGMENT_HEADER_BYTES) {
+    if ((fits && !leaves) || position === SEGMENT_HEADER_BYTES) {
       this.#write(batch, records, bytes);
       return;
     }
@@ -510,7 +538,8 @@ export class WriteAheadLog {
 
   #prepareEarly(): void {
     if (this.#next.type !== "none" || this.#prepareRefused || this.#failure !== null) return;
-    if (this.#current.position >= this.#segmentBytes * PREPARE_AT) this.#prepare(null);
+    const { number, position } = this.#current;
+    if (position >= this.#segmentBytes * PREPARE_AT || number <= this.#retired) this.#prepare(null);
   }
 
   #withNext(wanted: Done<OpenSegment>): void {

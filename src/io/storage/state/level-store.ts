@@ -16,6 +16,7 @@ import { dirname } from "node:path";
 import { DiskError, type StorePage } from "../../../core/world.ts";
 import type {
   Done,
+  FileSweep,
   Store,
   StoreOperation,
   StoreRange,
@@ -71,6 +72,7 @@ export const LEVEL_DEFAULTS: LevelOptions = {
   flushesDrive: LEVELDB_FLUSHES_DRIVE,
   maxHistoryBytes: 4 * 1024 * 1024,
   historyCheckMs: 30_000,
+  now: () => Date.now(),
   alwaysVerifiedBytes: 32 * 1024 * 1024,
   onProgress: () => undefined,
   onRewritten: () => undefined,
@@ -226,6 +228,10 @@ class LevelStore implements Store {
     this.#onDamaged = listener;
     const damage = this.#damage;
     if (damage !== null) setImmediate(() => listener(damage));
+  }
+
+  startSweeping(sweepFile: FileSweep): void {
+    this.#maintenance.sweeper.sweepFile = sweepFile;
   }
 
   #damaged(damage: FileDamage): void {

@@ -202,6 +202,7 @@ export class StateStore {
         state.#scan(keys.CONTROL_RANGE.from, [], (error) => {
           if (error === null) {
             filed!.start();
+            options.store.startSweeping?.((below, swept) => state.sweepFile(below, swept));
             state.#trustIfChecked();
             done(null, state);
           } else refuse(error);
@@ -261,6 +262,11 @@ export class StateStore {
     const admit: Volume["admit"] = (operations, done) =>
       this.#reserved === null ? done(null) : this.#reserved.admit(operations, true, done);
     if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand, this.#limits.indexBytes);
+  }
+
+  /** See `FileSweep`. */
+  sweepFile(below: number, done: Done<number | null>): void {
+    this.#filed.sweepFile(below, done);
   }
 
   /** See `FiledStore.removeTables`. */

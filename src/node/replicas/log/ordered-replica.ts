@@ -181,6 +181,11 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     return Math.min(machine.lastIndex - lag, this.#snapshots.neededFrom());
   }
 
+  /** Entries that are applied here may turn out to be lost to the group. */
+  get mayLoseWrites(): boolean {
+    return this.protocol.hasViews;
+  }
+
   describe(): ReplicaDescription {
     return describeReplica(this);
   }

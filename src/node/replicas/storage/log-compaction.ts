@@ -34,7 +34,7 @@ export class LogCompaction {
     return true;
   }
 
-  /** A log is kept in memory, and that of a quiet group would grow for days before it reached its size. */
+  /** A log is kept in memory, and that of a quiet group would grow until the next sweep (`log-sweep.ts`). */
   #dropOldEntries(replica: Replica, stored: LogIndex): boolean {
     const { clock, table, isUp, options } = this.#node;
     const { compactAfter } = options.limits;

@@ -36,6 +36,8 @@ export interface Move {
   readonly operations: StoreOperation[];
   /** Entries that leave the list of files. */
   readonly unlisted: Uint8Array[];
+  /** How many values the files hold. Each one that is in use has an operation. */
+  values: number;
 }
 
 export interface CollectorHost {
@@ -100,11 +102,38 @@ export class Collector {
     this.wake();
   }
 
+  /** See `FileSweep`. It looks up every key, since the samples miss most single deletions. */
+  sweep(below: number, done: Done<number | null>): void {
+    const { list, unneeded } = this.#host;
+    this.#host.exclusively((next) => {
+      const end = (error: DiskError | null, file: number | null): void => {
+        if (error !== null) this.#failUnlessShort(error);
+        this.#host.clock.defer(() => done(null, error === null ? file : null));
+        next();
+      };
+      const whole = list.lastShared(below);
+      if (whole === null) return end(null, 0);
+      const mustWait = whole.length > this.#volume.room() || whole.file <= unneeded.heldUpTo;
+      if (mustWait || this.#host.isStopped()) return end(null, null);
+      const move: Move = { operations: [], unlisted: [], values: 0 };
+      this.#gather([whole], move, (error) => {
+        if (error !== null || this.#host.isStopped()) end(error, null);
+        else if (move.operations.length < move.values)
+          this.#write(move, (failure) => end(failure, whole.file));
+        else end(null, whole.file);
+      });
+    });
+  }
+
+  /** After a shortage, the next call tries again. */
+  #failUnlessShort(error: DiskError): void {
+    if (error.kind !== "full" && error.kind !== "descriptors") this.#host.fail(error);
+  }
+
   #run(bytes: number, ended: () => void): void {
     this.#host.exclusively((next) =>
       this.#collect(bytes, (error) => {
-        // After a shortage, the next `wake` tries again.
-        if (error !== null && error.kind !== "full" && error.kind !== "descriptors") this.#host.fail(error);
+        if (error !== null) this.#failUnlessShort(error);
         ended();
         next();
         if (error === null) this.wake();
@@ -133,15 +162,17 @@ export class Collector {
     const files = this.#due();
     if (files.length === 0) return done(null);
     const left = bytes - lengthOf(files);
-    const move: Move = { operations: [], unlisted: [] };
+    const move: Move = { operations: [], unlisted: [], values: 0 };
     this.#gather(files, move, (readError) => {
       if (readError !== null || this.#host.isStopped()) return done(readError);
-      this.#volume.admit(move.operations, (refusal) => {
-        if (refusal !== null) return done(refusal);
-        this.#host.write(move, this.hasRoomToShare ? "suitable" : "all", (error) =>
-          error === null && left > 0 ? this.#collect(left, done) : done(error),
-        );
-      });
+      this.#write(move, (error) => (error === null && left > 0 ? this.#collect(left, done) : done(error)));
+    });
+  }
+
+  #write(move: Move, done: Done): void {
+    this.#volume.admit(move.operations, (refusal) => {
+      if (refusal !== null) return done(refusal);
+      this.#host.write(move, this.hasRoomToShare ? "suitable" : "all", done);
     });
   }
 
@@ -151,6 +182,7 @@ export class Collector {
     this.#host.folder.read(whole, (readError, bytes) => {
       if (readError !== null) return done(readError);
       const entries = decodeShared(bytes!);
+      move.values += entries.length;
       const go = (): void =>
         this.#lookups.run((finish, records) => {
           try {

@@ -78,6 +78,13 @@ export class FileList {
     return found;
   }
 
+  /** The shared file with the highest number below `below`. */
+  lastShared(below: number): Reference | null {
+    let last: Reference | null = null;
+    for (const each of this.#shared) if (each.file < below && each.file > (last?.file ?? 0)) last = each;
+    return last;
+  }
+
   #count(id: string, reference: Reference, sign: 1 | -1): void {
     this.memoryBytes += sign * (ENTRY_BYTES + id.length);
     const bytes = sign * reference.weight;

@@ -195,6 +195,12 @@ export class FiledStore implements Store {
     this.#collector.wake();
   }
 
+  /** See `FileSweep`. */
+  sweepFile(below: number, done: Done<number | null>): void {
+    if (this.#collector !== null && !this.#isStopped) this.#collector.sweep(below, done);
+    else this.#clock.defer(() => done(null, this.#list.sharedBytes === 0 ? 0 : null));
+  }
+
   /** See `TableRemoval.resume`. Call it periodically. */
   removeTables(hasRoom: () => boolean, demand: Readonly<Demand>): boolean {
     if (this.#tables.keys.length === 0) return true;

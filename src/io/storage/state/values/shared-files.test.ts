@@ -437,3 +437,46 @@ test("the scrubber skips any number of files that were removed during its round"
   const [first, second] = read.mock.calls.map(([{ file }]) => file);
   expect([first! > 49_000, second]).toEqual([true, 0]);
 });
+
+const filesWith = ({ node: { files } }: Sharing, value: string): string[] =>
+  files.paths().filter((path) => Buffer.from(files.peek(path)).includes(value));
+
+const sweepFile = ({ node }: Sharing, below: number): number | null =>
+  node.wait<number | null>((done) => node.state.sweepFile(below, done));
+
+function withDeletedValue(seed = 1): { story: Sharing; deleted: string } {
+  const story = new Sharing(0, seed);
+  story.padding = () => ".";
+  story.change(upTo(150));
+  story.settle();
+  const deleted = story.expected.get(idOf(120))!;
+  story.change([120], 0);
+  story.settle();
+  expect(filesWith(story, deleted)).toHaveLength(1);
+  return { story, deleted };
+}
+
+test.each(upTo(12))(
+  "a sweep that crashes after %i ms loses nothing, and erases a value when repeated",
+  (ms) => {
+    const { story, deleted } = withDeletedValue(ms + 1);
+    story.node.state.sweepFile(Infinity, () => undefined);
+    story.node.clock.run(ms);
+    story.restart();
+    for (let below = Infinity; below > 0;) below = sweepFile(story, below)!;
+    story.settle();
+    expect([story.wrong(), filesWith(story, deleted)]).toEqual([[], []]);
+  },
+);
+
+test("a sweep waits while room is short, or a reader would keep the old file beside the new one", () => {
+  const { story } = withDeletedValue();
+  const { node } = story;
+  const handle = node.wait<SnapshotHandle>((done) => node.state.exportSnapshot(G1, done));
+  expect(sweepFile(story, Infinity)).toBeNull();
+  handle.release();
+  story.room = 5000;
+  expect(sweepFile(story, Infinity)).toBeNull();
+  story.room = Infinity;
+  expect(sweepFile(story, Infinity)).toBe(3);
+});
