@@ -165,6 +165,14 @@ export interface NumbersUsed {
   readonly ratio: number;
 }
 
+export interface ClosedKeys {
+  readonly group: number;
+  readonly keyspace: string;
+  readonly count: number | "all";
+  /** The first few, quoted and escaped. Empty for a user who may not read the keyspace. */
+  readonly names: readonly string[];
+}
+
 export interface NodeStatus {
   readonly version: string;
   readonly cluster: string | null;
@@ -259,6 +267,8 @@ export interface NodeStatus {
   readonly waitingWorkUnknown?: readonly string[];
   /** What this node's clients have sent to keyspaces of one shard in the last five to ten minutes. */
   readonly recentCommands?: readonly RecentCommands[];
+  /** The shards of the whole cluster that have closed keys as damaged; absent if there are none. */
+  readonly closedKeys?: readonly ClosedKeys[];
   /** The keyspaces in which a restore has closed keys; absent if there are none. */
   readonly restoring?: readonly string[];
   /** The patterns of `restore --match`, for the keyspaces in which no other keys are closed. */

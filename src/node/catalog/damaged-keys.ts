@@ -1,8 +1,9 @@
 /** Keys that a comparison has found damaged are closed to clients until a repair (cluster/repair/SPEC.md, "Closed keys"). */
+import type { ClosedKeys } from "../../api/status.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { closedAsDamaged, MAY_REACH_DAMAGE } from "../../data/engine/failures.ts";
+import { closedAsDamaged, MAY_REACH_DAMAGE, textOfKey } from "../../data/engine/failures.ts";
 import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import { declaredKeysOf } from "../../data/engine/state/scope.ts";
 import { holdsWholeShard, namedKeys } from "../../data/engine/transactions/holds.ts";
@@ -24,6 +25,8 @@ const MAX_LISTED_BYTES = 256 * 1024;
 const MAX_SCRIPT_BYTES = 8 * 1024;
 /** What a key takes in a list besides its own bytes. */
 const KEY_OVERHEAD = 3;
+/** For each shard in a status. */
+const NAMED_KEYS = 5;
 
 const SHARD_CLOSED = "This shard is closed, since too many of its keys are damaged.";
 
@@ -172,6 +175,13 @@ export const damagedShardsOf = ({ groups }: Catalog): ReadonlyMap<GroupId, Damag
       damaged ? [[id, new DamagedShard(keyspace, damaged)]] : [],
     ),
   );
+
+export const closedKeysOf = ({ groups }: Catalog): ClosedKeys[] =>
+  groups.flatMap(({ id: group, keyspace, damaged }) => {
+    if (damaged === undefined) return [];
+    const count = closesShard(damaged) ? "all" : damaged.keys.length;
+    return { group, keyspace, count, names: damaged.keys.slice(0, NAMED_KEYS).map(textOfKey) };
+  });
 
 /** For the status of a node; null if none of its replicas has closed keys. */
 export function describeDamagedKeys({ groups }: Catalog, node: NodeId): string | null {

@@ -2,7 +2,7 @@
 import type { InSyncInfo, ShardInfo } from "../../api/keyspaces.ts";
 import type { PlacementStatus } from "../../api/plan.ts";
 import type { QuarantineInfo } from "../../api/quarantine.ts";
-import type { NodeInfo, NodeStatus, ReplicaStatus } from "../../api/status.ts";
+import type { ClosedKeys, NodeInfo, NodeStatus, ReplicaStatus } from "../../api/status.ts";
 import { pushAt } from "../../core/algorithms/maps.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { quorumsOf } from "../../core/replication/quorum-sets.ts";
@@ -83,6 +83,8 @@ export interface ShardView {
   readonly inSync?: InSyncInfo<string>;
   /** Replicas that are outside the view only because they are slow. They get the log, and join when needed. */
   readonly standby?: readonly string[];
+  /** Only while it refuses keys as damaged. */
+  readonly closed?: ClosedKeys;
 }
 
 export interface ClusterView {
@@ -110,13 +112,17 @@ export function assembleView(
   const status = nodes
     .flatMap(({ info, status }) => (!info.up && status?.cluster === own.cluster ? status : []))
     .reduce((a, b) => ((b.catalogVersion ?? 0) > (a.catalogVersion ?? Infinity) ? b : a), own);
+  const closedIn = new Map(status.closedKeys?.map((closed) => [closed.group, closed]));
   return {
     cluster: own.cluster,
     version: own.version,
     askedUrl: url,
     ...(own.removed && { removed: own.name }),
     nodes,
-    shards: shardViews(status, nodes),
+    shards: shardViews(status, nodes).map((shard) => {
+      const closed = closedIn.get(shard.group);
+      return closed === undefined ? shard : { ...shard, closed };
+    }),
     quarantine: status.quarantine ?? NO_QUARANTINE,
     ...(status.placement && { placement: status.placement }),
   };

@@ -91,6 +91,7 @@ export function diagnose(
     ...nobodyReady(statuses),
     ...otherClusters(statuses),
     ...heldWrites(view),
+    ...closedKeys(view),
     ...lastingHandovers(statuses),
     ...unfinishedRestores(statuses),
     ...stoppedCopies(statuses, true).map(({ code, text, advice }) => warning(code, text, advice)),
@@ -301,6 +302,20 @@ const heldWrites = ({ quarantine, shards }: ClusterView): Problem[] =>
         : "It may have been acknowledged, so choose `kvorum quarantine skip` or `kvorum quarantine release`.",
     ),
   );
+
+const closedKeys = ({ shards }: ClusterView): Problem[] =>
+  shards.flatMap(({ keyspace, shard, closed }) => {
+    if (closed === undefined) return [];
+    const { count, names } = closed;
+    const what = count === "all" ? "all its keys" : plural(count, "key");
+    const isNamed = count !== "all" && names.length > 0;
+    const which = isNamed ? `: ${names.join(", ")}${count > names.length ? " and more" : ""}` : "";
+    return critical(
+      "keys-closed",
+      `${shardsOf(keyspace, [shard])} has closed ${what} as damaged${which}`,
+      "Requests for closed keys fail until you run `kvorum verify --repair`. See docs/operating/damage.md.",
+    );
+  });
 
 function unfinishedRestores(statuses: readonly NodeStatus[]): Problem[] {
   const all = statuses.flatMap(({ restoringPatterns = [] }) => restoringPatterns);

@@ -17,6 +17,7 @@ export const PROBLEM_CODES = {
     "no-room": "A shard refuses writes, because replicas that it needs are on full disks.",
     stalled: "Enough replicas run, but they have served no reads or no writes for seconds.",
     "held-write": "A shard has stopped before a quarantined write in its log. A recovery skips that write.",
+    "keys-closed": "Some or all keys of a shard are damaged, and closed to clients until they are repaired.",
     "cut-off": "A shard can be reached only through nodes that are cut off from the majority.",
     "no-etcd": "A node cannot use the etcd cluster that stores some keyspaces.",
     "etcd-differs": "The nodes are configured with different etcd clusters or prefixes.",

@@ -5,7 +5,7 @@ import { type GroupId, nodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { KeyCounts } from "../../data/engine/state/shard-state.ts";
 import type { NodeMetrics, MeasuredLegs } from "../api.ts";
-import { describeDamagedKeys } from "../catalog/damaged-keys.ts";
+import { closedKeysOf, describeDamagedKeys } from "../catalog/damaged-keys.ts";
 import { PlacementReport } from "../catalog/planner/describe.ts";
 import { isPlanned } from "../catalog/state.ts";
 import { wouldFoundAnew } from "../cluster/formation.ts";
@@ -195,6 +195,7 @@ export class Report {
       ? { cluster: yieldsTo.cluster, address: yieldsTo.address }
       : this.#state.claimedBy;
     const stalled = this.#stalled();
+    const closedKeys = closedKeysOf(table.catalog);
     const stoppedCopies = running.copies.describe();
     const shardAdvice = running.splitter.advice();
     const recentCommands = this.#parts.requests.sample.recent();
@@ -217,6 +218,7 @@ export class Report {
       ...(wouldFoundAnew(options, table.catalog.nodes) && { loneFounder: true }),
       ...(livePredecessor !== null && { livePredecessor }),
       ...(stalled.length > 0 && { stalled }),
+      ...(closedKeys.length > 0 && { closedKeys }),
       ...(stoppedCopies.length > 0 && { stoppedCopies }),
       ...(shardAdvice.length > 0 && { shardAdvice }),
       ...(recentCommands.length > 0 && { recentCommands }),

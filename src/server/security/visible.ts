@@ -19,6 +19,11 @@ export function visibleStatus(status: NodeStatus, access: Access): NodeStatus {
   return {
     ...status,
     ...(status.quarantine && { quarantine: visibleQuarantine(status.quarantine, access) }),
+    ...(status.closedKeys && {
+      closedKeys: visibleAmong(status.closedKeys, access).map((closed) =>
+        access.in(closed.keyspace, "read") ? closed : { ...closed, names: [] },
+      ),
+    }),
     ...(status.restoring && { restoring: status.restoring.filter((name) => access.sees(name)) }),
     ...(status.restoringPatterns && {
       restoringPatterns: status.restoringPatterns.filter(({ keyspace }) => access.in(keyspace, "read")),

@@ -42,17 +42,16 @@ export function rateShards(view: ClusterView): RatedShard[] {
   const cutOff = new Set(side.shards);
   const missing = missingCopies(view);
   return view.shards.map((shard) => {
-    const { group, replication, replicas, inSync } = shard;
+    const { group, replication, replicas, inSync, closed } = shard;
     const isShort = inSync !== undefined && inSync.replicas.length < inSync.majority;
     const isDegraded =
       isShort ||
+      closed !== undefined ||
       missing.has(group) ||
       (!isExternal(replication) &&
         replicas.some((replica) => isImpaired(replica) || side.nodes.includes(replica.node)));
-    return {
-      ...shard,
-      health: outages.has(group) || cutOff.has(shard) ? "unavailable" : isDegraded ? "degraded" : "healthy",
-    };
+    const isDown = outages.has(group) || cutOff.has(shard) || closed?.count === "all";
+    return { ...shard, health: isDown ? "unavailable" : isDegraded ? "degraded" : "healthy" };
   });
 }
 
@@ -135,7 +134,8 @@ export function shardTable(shards: readonly ShardView[], style: Style): string {
       : shard.replicas.map((replica) => replicaText(replica, shard.leader, style)).join("  ") +
         (shard.equal === null ? "" : `  ${rootsText(shard.equal, style)}`) +
         inSyncText(shard, style) +
-        readersText(shard, style),
+        readersText(shard, style) +
+        (shard.closed === undefined ? "" : `  ${style.red("closed keys")}`),
   ]);
   return table(columns, rows, style);
 }

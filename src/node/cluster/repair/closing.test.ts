@@ -6,11 +6,13 @@ import type { Replication } from "../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
+import { healthReports } from "../../../sim/oracle/service.ts";
 import { commandCall } from "../../../sim/operations/workload.ts";
 import type { CatalogCommand } from "../../catalog/command-types.ts";
 import { applyCatalogCommand } from "../../catalog/commands.ts";
 import { bounded } from "../../catalog/damaged-keys.ts";
 import type { Catalog, DamagedKeys } from "../../catalog/state.ts";
+import { diagnose } from "../../report/diagnosis.ts";
 import { Comparisons } from "../comparison.ts";
 import { element, Harm, header, statesOf } from "./harm.testkit.ts";
 
@@ -86,6 +88,23 @@ test.each(PROTOCOLS)(
     story.expectClean();
   },
 );
+
+test("every report calls closed keys an outage and names them, also beside other doubts", () => {
+  const story = erased();
+  const outages = (): string[][] =>
+    healthReports(story.cluster).map(({ view }) =>
+      diagnose(view).problems.flatMap(({ severity, text }) => (severity === "critical" ? text : [])),
+    );
+  const everywhere = (...texts: unknown[]): unknown[][] => outages().map(() => texts);
+  story.verify();
+  story.pass(500);
+  expect(outages()).toEqual(everywhere(expect.stringMatching(/3 keys as damaged: "u:e1", "u:e2", "u:e3"/)));
+  close(story, report(story, { keys: [], isPartial: true }));
+  expect(outages()).toEqual(everywhere(expect.stringContaining("closed all its keys")));
+  story.verify({});
+  story.pass(500);
+  expect(outages()).toEqual(everywhere());
+});
 
 test("the next leader closes the keys at once if the first one fails after its finding", () => {
   const story = erased();

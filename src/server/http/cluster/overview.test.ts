@@ -30,6 +30,23 @@ test("neither shards nor problems name a keyspace that the user may not see", ()
   expect(JSON.stringify(overviewOf({ own, nodes }, stranger))).not.toContain("default");
 });
 
+test("a shard with closed keys is not healthy, and only readers get their names", () => {
+  const status = fakeStatus();
+  const { name: keyspace, shardList } = status.keyspaces[0]!;
+  const overview = (count: number | "all", access = FULL_ACCESS) => {
+    const own = {
+      ...status,
+      closedKeys: [{ group: shardList[0]!.group, keyspace, count, names: ['"secret"'] }],
+    };
+    const nodes = own.nodes.map((info) => ({ info, status: { ...own, id: info.id }, problem: null }));
+    return overviewOf({ own, nodes }, access);
+  };
+  const healthOf = (count: number | "all") => overview(count).keyspaces[1]!.shards[0]!.health;
+  expect([healthOf(1), healthOf("all")]).toEqual(["degraded", "unavailable"]);
+  expect(JSON.stringify(overview(1).problems)).toContain("secret");
+  expect(JSON.stringify(overview(1, stranger))).not.toContain("secret");
+});
+
 test("events hide such keyspaces too, and quarantined requests need read access everywhere", () => {
   const open = {
     at: 1,

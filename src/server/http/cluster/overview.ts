@@ -55,15 +55,16 @@ export function overviewOf({ own, nodes, behind }: Reports, access: Access): Ove
       replication: shards[0].replication,
       placement: placements.get(shards[0].keyspace) ?? null,
       hasLeaders: needsLeader(shards[0]),
-      shards: shards.map(({ shard, group, retired, leader, term, commitIndex, equal, replicas }) => ({
+      shards: shards.map(({ shard, group, retired, leader, term, commitIndex, equal, replicas, closed }) => ({
         shard,
         group,
         ...(retired && { retired }),
-        health: outages.has(group)
-          ? "unavailable"
-          : missing.has(group) || replicas.some(isImpaired)
-            ? "degraded"
-            : "healthy",
+        health:
+          outages.has(group) || closed?.count === "all"
+            ? "unavailable"
+            : missing.has(group) || closed !== undefined || replicas.some(isImpaired)
+              ? "degraded"
+              : "healthy",
         missing: missing.get(group) ?? 0,
         // A quiesced leader does not know that it has lost its majority.
         leader: outages.has(group) && !KEEPS_LEADER.has(outages.get(group)!) ? null : leader,

@@ -198,6 +198,7 @@ export const allowedStatus = fields<NodeStatus>({
   waitingWork: count,
   waitingWorkUnknown: count,
   recentCommands: count,
+  closedKeys: count,
   restoring: count,
   restoringPatterns: count,
   placement: fields({
