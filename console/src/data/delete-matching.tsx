@@ -39,6 +39,8 @@ interface Progress {
   readonly kept: number;
   readonly keptExamples: Output<typeof ROUTE>["kept"];
   readonly spentMs: number;
+  /** The next step has been tried, and may have deleted some or all of its keys. */
+  readonly isInDoubt?: true;
 }
 
 export function DeleteMatching({ place }: { readonly place: DataPlace }): ReactNode {
@@ -67,17 +69,16 @@ function nextKeys({ keys, handled }: Progress): readonly Bytes[] {
   });
 }
 
-async function deleteStep(
-  send: Send,
-  { keyspace, type }: DataPlace,
-  before: Progress,
-): Promise<[Progress, ApiError | null]> {
+/** Keys behind the failed one may be deleted too, so the whole step is repeated, under its idempotency key. */
+function refuseUnfinished({ error }: Output<typeof ROUTE>): void {
+  if (error !== null) throw new ApiError(200, { ...error, definite: false });
+}
+
+async function deleteStep(send: Send, { keyspace, type }: DataPlace, before: Progress): Promise<Progress> {
   const began = performance.now();
-  const { handled, deleted, kept, error } = await send(ROUTE, {
-    params: { keyspace },
-    body: { keys: nextKeys(before), type },
-  });
-  const progress = {
+  const input = { params: { keyspace }, body: { keys: nextKeys(before), type } };
+  const { handled, deleted, kept } = await send(ROUTE, input, refuseUnfinished);
+  return {
     keys: before.keys,
     handled: before.handled + handled,
     deleted: before.deleted + deleted,
@@ -85,7 +86,6 @@ async function deleteStep(
     keptExamples: [...before.keptExamples, ...kept].slice(0, EXAMPLES),
     spentMs: before.spentMs + performance.now() - began,
   };
-  return [progress, error && new ApiError(200, error)];
 }
 
 function Deletion({ place, onClose }: DeletionProps): ReactNode {
@@ -99,11 +99,11 @@ function Deletion({ place, onClose }: DeletionProps): ReactNode {
     let now = from;
     setProgress(now);
     try {
-      while (goesOn.current && now.handled < now.keys.length) {
-        const [next, error] = await deleteStep(send, place, now);
-        setProgress((now = next));
-        if (error !== null) throw error;
-      }
+      while (goesOn.current && now.handled < now.keys.length)
+        setProgress((now = await deleteStep(send, place, now)));
+    } catch (error) {
+      if (error instanceof ApiError && !error.definite) setProgress({ ...now, isInDoubt: true });
+      throw error;
     } finally {
       scanAnew();
     }
@@ -218,7 +218,6 @@ function Outcome({
 }): ReactNode {
   const { keys, handled, deleted, kept, keptExamples, spentMs } = progress;
   const total = keys.length;
-  // Keys behind a failed one may be deleted before they count as handled.
   const gone = handled - deleted - kept;
   const share = handled / total;
   const leftMs = isRunning && share > 0 && share < 1 ? spentMs / share - spentMs : null;
@@ -228,12 +227,15 @@ function Outcome({
       <div className="data-spread">
         <strong role="status" aria-busy={isRunning}>
           {handled === total ? plural(deleted, "key") : `${formatCount(deleted)} of ${plural(total, "key")}`}{" "}
-          deleted
+          {progress.isInDoubt ? "known to be deleted" : "deleted"}
         </strong>
         {leftMs !== null && (
           <span className="muted">about {formatDuration(Math.ceil(leftMs / 1000) * 1000)} left</span>
         )}
       </div>
+      {progress.isInDoubt && (
+        <p className="muted">{plural(nextKeys(progress).length, "more key")} may be deleted too.</p>
+      )}
       {gone > 0 && <p className="muted">{plural(gone, "key was", "keys were")} gone already.</p>}
       {kept > 0 && (
         <Notice tone="warn" title={`${plural(kept, "protected key")} kept`}>

@@ -13,10 +13,34 @@ import {
 } from "../api/index.ts";
 import { agree } from "./overlays.tsx";
 
-/** As `call`. `raw` gives the response itself, which may be a stream. */
+type HeadersOf<R extends Route> = "headers" extends keyof Input<R>
+  ? keyof NonNullable<Input<R>["headers"]>
+  : never;
+
+/** The routes of a keyspace that ignore an idempotency key. */
+const UNKEYED = [
+  "POST /v1/keyspaces/{keyspace}/waiting-work/retry",
+  "POST /v1/keyspaces/{keyspace}/waiting-work/discard",
+] as const;
+
+/** A route of a keyspace can be sent only if it declares the header or is in `UNKEYED`, so `takesKey` is right. */
+type WriteRoute =
+  | (typeof UNKEYED)[number]
+  | {
+      [R in Route]: R extends `${string}{keyspace}${string}`
+        ? "idempotency-key" extends HeadersOf<R>
+          ? R
+          : never
+        : R;
+    }[Route];
+
+/**
+ * As `call`. `check` throws for an answer which says that the request has failed halfway. `raw` gives the
+ * response itself, which may be a stream.
+ */
 export interface Send {
-  <R extends Route>(route: R, input: Input<R>): Promise<Output<R>>;
-  raw<R extends Route>(route: R, input: Input<R>, signal: AbortSignal): Promise<Response>;
+  <R extends WriteRoute>(route: R, input: Input<R>, check?: (answer: Output<R>) => void): Promise<Output<R>>;
+  raw<R extends WriteRoute>(route: R, input: Input<R>, signal: AbortSignal): Promise<Response>;
 }
 
 const AGAIN = {
@@ -28,9 +52,19 @@ const AGAIN = {
 /** Pages without TLS have no `randomUUID`. */
 const newKey = (): string => crypto.getRandomValues(new Uint32Array(4)).join("-");
 
-/** Shards remember idempotency keys, except in keyspaces that merge. Administration and channels do not. */
-function takesKey(input: object): boolean {
-  const keyspace = (input as { params?: { keyspace?: string } }).params?.keyspace;
+/**
+ * Shards remember idempotency keys, except in keyspaces that merge. Administration and channels do not. Nor
+ * does an edit with a condition, which holds again if a client has put the old value back.
+ */
+function takesKey(route: Route, input: object): boolean {
+  if (UNKEYED.some((each) => each === route)) return false;
+  const { params, body } = input as {
+    params?: { keyspace?: string };
+    body?: { change?: object; create?: object };
+  };
+  const keyspace = params?.keyspace;
+  const change = body?.create === undefined ? body?.change : undefined;
+  if (change !== undefined && ["was", "replaces", "version"].some((field) => field in change)) return false;
   const all = queryClient.getQueryData<Output<"GET /v1/keyspaces">>(["GET /v1/keyspaces", {}]) ?? [];
   return (
     keyspace !== undefined &&
@@ -59,7 +93,7 @@ export function sender(): Send {
     const id = JSON.stringify([route, input]);
     const isRepeated = inDoubt.has(id);
     const key = inDoubt.get(id) ?? newKey();
-    const isKeyed = takesKey(input);
+    const isKeyed = takesKey(route, input);
     if (isRepeated && !isKeyed) await agree(AGAIN);
     const keyed = isKeyed ? { ...input, headers: { "idempotency-key": key } } : input;
     try {
@@ -76,7 +110,12 @@ export function sender(): Send {
     }
   }
   return Object.assign(
-    <R extends Route>(route: R, input: Input<R>) => once(route, input, bodyOf) as Promise<Output<R>>,
+    <R extends Route>(route: R, input: Input<R>, check?: (answer: Output<R>) => void) =>
+      once(route, input, async (response) => {
+        const answer = (await bodyOf(response)) as Output<R>;
+        check?.(answer);
+        return answer;
+      }),
     {
       raw: <R extends Route>(route: R, input: Input<R>, signal: AbortSignal) =>
         once(route, input, (response) => response, signal),

@@ -1,5 +1,5 @@
 /** The console does what was confirmed, once, while other clients write and replies get lost; and it says what is so. */
-import type { Locator, Page } from "playwright-core";
+import type { Locator, Page, Route } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { unlock, useBrowser } from "./browser.testkit.ts";
 import { type ServedNode, serveNode } from "./node.testkit.ts";
@@ -43,7 +43,9 @@ const closed = (): Promise<void> => page.getByRole("dialog").first().waitFor({ s
 
 /** Presses a button whose request reaches the node, but whose reply does not reach the page. */
 async function loseReply(name: string, within: Page | Locator = page): Promise<void> {
-  await page.route(/\/edit\b/, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await page.route(/\/(edit|delete-named)\b/, (route) => route.fetch().then(() => route.abort()), {
+    times: 1,
+  });
   await press(name, within);
   await see("may or may not have been made");
 }
@@ -115,6 +117,45 @@ test("a write whose reply is lost is done once, or the console asks", async () =
   await see("Send it again?");
   await press("Cancel");
   expect(await redis("GET likes:post")).toBe("2");
+});
+
+test("a deletion that is continued after a lost reply or a failure spares the keys written anew", async () => {
+  await redis("MSET user:1 old user:2 old user:3 old");
+  await visit("data?q=user:&view=list");
+  await press("Delete matching…");
+  await loseReply("Delete 3 keys");
+  await see("3 more keys may be deleted too.");
+  await redis("SET user:1 new");
+
+  const error = { code: "no-leader", message: "It has failed halfway.", hint: "", definite: true };
+  const json = { deleted: 2, handled: 1, kept: [], error };
+  await page.route(/delete-named/, (route) => route.fetch().then(() => route.fulfill({ json })), {
+    times: 1,
+  });
+  await press("Continue deleting");
+  await see(error.message);
+  await redis("SET user:3 new");
+  await press("Continue deleting");
+  await see(/^3 keys deleted/);
+  expect(await redis("MGET user:1 user:2 user:3")).toEqual(["new", null, "new"]);
+});
+
+test("an edit with a condition is not repeated unasked, since the old value may be back", async () => {
+  await redis("SET mode old");
+  await visit("data?key=mode");
+  await box("Value").fill("mine");
+  // The page must not see its own write, or it would offer nothing to repeat.
+  const putBack = async (route: Route): Promise<void> => {
+    await route.fetch();
+    await redis("SET mode old");
+    await route.abort();
+  };
+  await page.route(/\/edit\b/, putBack, { times: 1 });
+  await press("Save");
+  await see("may or may not have been made");
+  await press("Save");
+  await see("Send it again?");
+  expect(await redis("GET mode")).toBe("old");
 });
 
 test("an edit follows its element when the list shifts, and never hits an equal one", async () => {

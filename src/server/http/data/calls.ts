@@ -1,6 +1,7 @@
 /**
  * Runs commands for an HTTP request, with the common request options, and converts failures to HTTP problems.
  */
+import { createHash } from "node:crypto";
 import { z } from "zod";
 import { type IdempotencyEnvelope, MAX_IDEMPOTENCY_LIFETIME_MS } from "../../../api/envelope.ts";
 import type { WatchedKey } from "../../../api/operation.ts";
@@ -189,6 +190,20 @@ export function withoutIdempotencyKey<R extends Request>(request: R): R {
   const { incoming } = request;
   const headers = { ...incoming.headers, "idempotency-key": undefined, "idempotency-expires": undefined };
   return { ...request, incoming: { ...incoming, headers } };
+}
+
+/** An idempotency key stands for one write, so each write of a request that has many gets a key of its own. */
+export function partOf<R extends Request>(request: R, part: Uint8Array): R {
+  const { incoming } = request;
+  const whole = idempotencyOf(incoming)?.key;
+  if (whole === undefined) return request;
+  const key = createHash("sha256")
+    .update(whole)
+    .update(" ")
+    .update(part)
+    .digest()
+    .toString("base64url", 0, 16);
+  return { ...request, incoming: { ...incoming, headers: { ...incoming.headers, "idempotency-key": key } } };
 }
 
 export function malformed(where: string, message: string): HttpProblem {

@@ -4,7 +4,7 @@ import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import * as keyCalls from "../../../../api/types/key/calls.ts";
 import { HttpProblem } from "../../problems.ts";
 import { bytes } from "../../../schemas/fields.ts";
-import { commandOf, malformed, withoutIdempotencyKey, write, type WriteRequest } from "../calls.ts";
+import { commandOf, malformed, partOf, withoutIdempotencyKey, write, type WriteRequest } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, jsonOf, PAGING, WRITING } from "../inputs.ts";
 import { type DataRoute, route } from "../route.ts";
 import { asking, TYPE } from "./shown.ts";
@@ -31,15 +31,13 @@ async function deleteEach(
   keys: readonly string[],
   type?: string,
 ): Promise<z.infer<typeof outcome> & { readonly handled: number }> {
-  // An idempotency key stands for one write, and these are many.
-  const writing = withoutIdempotencyKey(request);
   let isGone = false;
   request.incoming.whenGone(() => (isGone = true));
   const remove = async (name: string): Promise<number | HttpProblem> => {
     try {
       const key = request.keyOf(binaryBytes(name));
       if (type !== undefined && (await asking(request, key)(TYPE)) !== type) return 0;
-      return Number(await write(writing, commandOf(key, keyCalls.remove())));
+      return Number(await write(partOf(request, key), commandOf(key, keyCalls.remove())));
     } catch (error) {
       if (error instanceof HttpProblem) return error;
       throw error;
@@ -83,7 +81,8 @@ const deleteMatching = route("POST /delete-matching", {
     if (patternOf(query).length === 0) throw malformed("match", "it is empty");
     const stretch = await walk({ ...request, query }, STEP_KEYS);
     const keys = stretch.keys.toSorted();
-    const { handled, ...body } = await deleteEach(request, keys.slice(0, STEP_KEYS));
+    // A repetition would find other keys, so no idempotency key could make it harmless.
+    const { handled, ...body } = await deleteEach(withoutIdempotencyKey(request), keys.slice(0, STEP_KEYS));
     return { body: { ...body, cursor: handled < keys.length ? cursorAt(keys[handled]!) : stretch.cursor } };
   },
 });
@@ -92,8 +91,10 @@ const deleteNamed = route("POST /delete-named", {
   id: "deleteNamedKeys",
   group: "Browsing",
   summary: "Delete these keys, and no others",
-  description: "At most 1,000 keys. Each is deleted by itself, as by DEL.",
+  description:
+    "At most 1,000 keys. Each is deleted by itself, as by DEL, and only once under the same `Idempotency-Key`.",
   query: WRITING,
+  headers: ["idempotency-key"],
   body: z.strictObject({ keys: bounded(STEP_KEYS, z.array(bytes).min(1)), type: SEARCH.type }),
   answers: {
     200: {
