@@ -75,7 +75,8 @@ export function checkIdentity(
   if (cluster !== undefined && identity.cluster !== null && !identity.cluster.startsWith(cluster)) {
     return foreign(
       `the data directory belongs to cluster ${identity.cluster}, not to ${cluster}. ` +
-        "A node cannot change its cluster: give it a new directory.",
+        `If that is the right cluster, as after \`kvorum recover\`, set clusterId to ${identity.cluster}. ` +
+        "If not, dataDir names the wrong directory. Keep it, since it may hold the only copy of its data.",
     );
   }
   return null;

@@ -28,7 +28,7 @@ import type { MemberReport } from "../replicas/rollback/marks.ts";
 import type { Holdings, HoldingsHeard } from "./holdings.ts";
 import { type Identity, type EstablishedIdentity, isEstablished, randomId } from "./identity.ts";
 import { withJoinAdvice } from "./join-advice.ts";
-import { isOnMachine, missingTls, type Safeguards, spansMachines } from "./safeguards.ts";
+import { isOnMachine, missingTls, outdatedClusterId, type Safeguards, spansMachines } from "./safeguards.ts";
 import type { StartupContext } from "./startup-context.ts";
 
 export interface FenceCall {
@@ -97,6 +97,8 @@ export interface KnownMembers {
   readonly members: readonly CatalogNode[];
   readonly report: MemberReport;
   readonly hasUsers?: boolean;
+  /** The clusters that a recovery with a fence has replaced by this one. */
+  readonly replaces?: readonly string[];
   /** As `Formation.callers`. */
   readonly callers?: readonly Address[];
 }
@@ -292,9 +294,10 @@ export class Formation {
       case "members": {
         if (call.from?.cluster === identity.cluster) this.#noteCallers([call.from.peer]);
         const hasUsers = identity.hasUsers === true || this.#context.catalog().users.length > 0;
-        respond(
-          this.tellMembers === null ? notReady : { ...this.tellMembers(), hasUsers, callers: this.callers },
-        );
+        const { predecessors = [] } = this.#context.catalog();
+        const replaces = predecessors.flatMap(({ cluster, fence }) => (fence === true ? cluster : []));
+        const more = { hasUsers, callers: this.callers, ...(replaces.length > 0 && { replaces }) };
+        respond(this.tellMembers === null ? notReady : { ...this.tellMembers(), ...more });
         return;
       }
       case "holdings": {
@@ -360,12 +363,17 @@ export class Formation {
       ...(this.#sought === null ? [] : [this.#sought.by]),
     ];
     const members: Address[] = [];
-    const hear = ({ cluster }: KnownMembers, address: Address): void => {
+    let successor: string | undefined;
+    let stranger = "";
+    const hear = ({ cluster, replaces = [] }: KnownMembers, address: Address): void => {
       if (cluster.startsWith(clusterId)) members.push(address);
+      else if (replaces.some((old) => old.startsWith(clusterId))) successor = cluster;
+      else stranger = `: ${text(address)} is in cluster ${cluster}`;
     };
     this.askMembers(distinct(known), hear, () => {
+      if (successor !== undefined) return this.#context.onFatal(outdatedClusterId(clusterId, successor));
       if (members.length > 0) return this.#tryEnter(members, again);
-      const problem = known.map((address) => this.#lastingProblem(address)).find(Boolean) ?? "";
+      const problem = known.map((address) => this.#lastingProblem(address)).find(Boolean) ?? stranger;
       this.#context.waitingFor(
         `a member of cluster ${clusterId}, which the option clusterId names${problem}`,
       );

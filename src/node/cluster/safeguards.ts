@@ -49,6 +49,13 @@ export const missingClusterId = (founder: string, cluster: string): MissingStep 
     `Add \`--cluster-id ${cluster}\` (the option clusterId) to the options of ${founder}, and restart it.`,
   );
 
+/** The old id is not taken for the new one, since it would also let the node join old members that come back. */
+export const outdatedClusterId = (old: string, successor: string): MissingStep =>
+  new MissingStep(
+    `the option clusterId names cluster ${old}, which \`kvorum recover\` has replaced`,
+    `Change it to \`--cluster-id ${successor}\` on all nodes, and start this one again.`,
+  );
+
 interface Cluster {
   readonly id: string;
   readonly members: readonly { readonly name: string }[];

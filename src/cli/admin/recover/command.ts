@@ -318,6 +318,7 @@ const nextSteps = ({ cluster, name }: Rebuilt, into: string | undefined): string
       : `  1. Make sure that the node's user owns ${resolve(into)}, and start ${name} with that data directory.`,
     `     If it has a --cluster-id, or no --initial that names other nodes, give it --cluster-id ${cluster}.`,
     "  2. Start the other nodes with empty data directories and --join. They get their replicas by themselves.",
+    `     If they have a --cluster-id, change it to ${cluster} too.`,
     "  3. Run `kvorum doctor` until no replica is missing or behind, and restart the applications.",
     "Keep the lost machines off: --fence stops them only once the new cluster reaches them.\n",
   ].join("\n");

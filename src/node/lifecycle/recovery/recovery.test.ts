@@ -58,6 +58,29 @@ describe("a recovered cluster", () => {
     expect(everywhere(story, "r3", "get @:0")).toEqual(all(null));
   });
 
+  it("tells nodes that have the old clusterId the new one, and never to give up the recovered directory", async () => {
+    const story = new Disaster();
+    story.fence = true;
+    const old = story.statusOf("n1").cluster!;
+    await story.recover(["n1"]);
+    const cluster = story.statusOf("r1").cluster!;
+    const [first, second] = [story.host("r1"), story.cluster.addHost("r2", ["r1"])];
+    second.clusterId = old.slice(0, 8);
+    second.start();
+    story.until("the refusal", () => second.refusal?.includes("`kvorum recover` has replaced") === true);
+    second.crash();
+    second.clusterId = cluster;
+    second.start();
+    story.ready();
+
+    first.crash();
+    first.clusterId = old;
+    first.start();
+    story.until("the refusal", () => first.refusal !== null);
+    expect(first.refusal).toContain(`set clusterId to ${cluster}`);
+    expect(first.refusal).not.toMatch(/(new|empty) directory/);
+  });
+
   it("keeps the copy of a node that gave way, and advises checking it before a restore", async () => {
     const story = new Disaster({ writesDurably: true });
     story.create({ name: "chain", replication: "chain", shards: 1 });
