@@ -143,6 +143,8 @@ export interface NodeOptions {
   readonly clusterId?: string | undefined;
   /** Absent in simulations and under `kvorum dev`, which know all nodes and choose how each starts. */
   readonly safeguards?: Safeguards | undefined;
+  /** A join that is refused for a missing option is fatal. Set where nobody may read what the node waits for. */
+  readonly endsIfRefused?: boolean | undefined;
   /** Holds the upgrade if the cluster has an older version (cluster/upgrade/SPEC.md). */
   readonly holdUpgrade?: boolean;
   /** The lowest cluster version that it serves (catalog/floor.ts). Only simulations, to make old data, choose one. */

@@ -90,7 +90,7 @@ const ALL_ENDPOINTS: Endpoints = { resp: true, http: true };
  * open.
  */
 export async function startServer(
-  options: ProcessOptions & Pick<NodeOptions, "maxClockSkew" | "isDevelopment">,
+  options: ProcessOptions & Pick<NodeOptions, "maxClockSkew" | "isDevelopment" | "endsIfRefused">,
   log: Logger,
   version: string,
   endpoints = ALL_ENDPOINTS,
@@ -190,6 +190,7 @@ export async function startServer(
       {
         ...nodeOptions({ ...options, zone }, ports, version, lag, box),
         safeguards: dev === undefined ? machine : undefined,
+        endsIfRefused: options.endsIfRefused,
         isDevelopment: options.isDevelopment ?? typeof dev?.port === "number",
         ...engine,
         ...(options.maxClockSkew !== undefined && { maxClockSkew: options.maxClockSkew }),

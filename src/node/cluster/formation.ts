@@ -28,7 +28,14 @@ import type { MemberReport } from "../replicas/rollback/marks.ts";
 import type { Holdings, HoldingsHeard } from "./holdings.ts";
 import { type Identity, type EstablishedIdentity, isEstablished, randomId } from "./identity.ts";
 import { withJoinAdvice } from "./join-advice.ts";
-import { isOnMachine, missingTls, outdatedClusterId, type Safeguards, spansMachines } from "./safeguards.ts";
+import {
+  isOnMachine,
+  MissingStep,
+  missingTls,
+  outdatedClusterId,
+  type Safeguards,
+  spansMachines,
+} from "./safeguards.ts";
 import type { StartupContext } from "./startup-context.ts";
 
 export interface FenceCall {
@@ -52,6 +59,7 @@ export interface FormationOptions {
   readonly join: readonly Address[];
   readonly clusterId?: string | undefined;
   readonly safeguards?: Safeguards | undefined;
+  readonly endsIfRefused?: boolean | undefined;
   readonly holdUpgrade?: boolean;
   readonly hasEphemeralPort?: boolean;
 }
@@ -106,11 +114,19 @@ export interface KnownMembers {
 type Refused = {
   readonly ok: false;
   readonly reason: string;
+  /** Only a change of options helps. */
+  readonly missing?: { readonly problem: string; readonly hint: string };
   /** The cluster does not know that directory any more. */
   readonly expelled?: boolean;
   /** With `expelled`: as `Catalog.removed`. */
   readonly removed?: readonly string[];
 };
+
+export const refusalFor = ({ text: reason, message: problem, hint }: MissingStep): Refused => ({
+  ok: false,
+  reason,
+  missing: { problem, hint },
+});
 
 export type TellHoldings = (
   name: string,
@@ -534,8 +550,10 @@ export class Formation {
       return;
     }
     const { name, instance } = this.#identity;
-    const { safeguards } = this.#options;
+    const { safeguards, endsIfRefused } = this.#options;
     const tryNext = (answer: Refused | null): void => {
+      if (answer?.missing !== undefined && endsIfRefused === true)
+        return this.#context.onFatal(new MissingStep(answer.missing.problem, answer.missing.hint));
       // A member's answer says more than the silence of another.
       if (answer !== null) this.#refusedBy = text(target);
       else if (this.#refusedBy === text(target)) this.#refusedBy = null;
@@ -556,7 +574,7 @@ export class Formation {
         safeguards?.lacksTls === true &&
         spansMachines(safeguards, known.members)
       )
-        return tryNext({ ok: false, reason: missingTls().text });
+        return tryNext(refusalFor(missingTls()));
       const addresses = joiningAddresses({ nodes: known.members }, instance, this.#options);
       this.#call<Membership | Refused>(target, { type: "join", name, instance, addresses }, (answer) =>
         answer?.ok === true ? this.#adopt(answer, addresses) : tryNext(answer ?? UNDECIDED),

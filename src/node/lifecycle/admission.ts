@@ -1,6 +1,6 @@
 /** How a member answers a node that wants to join, or to give up its damaged directory and join again. */
 import { formatAddress } from "../../io/transport/address.ts";
-import type { TellHoldings, JoinDecision } from "../cluster/formation.ts";
+import { type JoinDecision, refusalFor, type TellHoldings } from "../cluster/formation.ts";
 import { holdingsFor } from "../cluster/holdings.ts";
 import { missingStep } from "../cluster/safeguards.ts";
 import type { NodeState } from "../running/node-state.ts";
@@ -26,7 +26,7 @@ export function decideJoin(
     members: [...nodes, { name }],
     hasUsers: users.length > 0,
   });
-  if (missing !== null) return answer({ ok: false, reason: missing.text });
+  if (missing !== null) return answer(refusalFor(missing));
   running.administration.change({ type: "node-join", name, instance, addresses }, (result) => {
     if (!result.ok || result.node === undefined) {
       answer({ ok: false, reason: result.ok ? "no node id was given" : result.message });

@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -54,6 +55,32 @@ test("one node, one process, no open port for clients: what was written is there
   const again = await node.connect(SCHEMA);
   expect(await again.accounts.get("alice")).toEqual({ balance: 10 });
   expect(await again.hits.increment("home")).toBe(2);
+});
+
+test("a join that needs clusterId fails at once and by every way, and works with the id", async () => {
+  const [first, second] = await freePorts(2);
+  const founder = await start({ name: "a", peerPort: first! });
+  const joining = { name: "b", peerPort: second!, join: [`127.0.0.1:${first!}`] };
+  const warned = once(process, "warning");
+  const joiner = await start(joining);
+  await founder.ready();
+  const clusterId = founder.status().cluster!;
+  const message: unknown = expect.stringContaining(`${clusterId}\` (the option clusterId)`);
+  await expect(joiner.connect({})).rejects.toMatchObject({ code: "contradiction", message });
+  await expect(joiner.ready()).rejects.toMatchObject({ message });
+  expect(await warned).toMatchObject([{ message }]);
+  expect(await new Promise((done) => joiner.onFatal(done))).toMatchObject({ message });
+
+  await Promise.all([stop(founder), stop(joiner)]);
+  await start({ name: "a", peerPort: first!, clusterId });
+  await (await start(joining)).ready();
+});
+
+test("connect says what the node waits for", async () => {
+  const [nobody] = await freePorts(1);
+  const node = await start({ join: [`127.0.0.1:${nobody!}`] });
+  await expect.poll(() => node.status().waiting?.reason).toContain("join");
+  await expect(node.connect({ openTimeout: 50 })).rejects.toThrow("to let this node join");
 });
 
 test.each([
