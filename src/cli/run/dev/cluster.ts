@@ -3,7 +3,6 @@
  * terminals.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeStatus } from "../../../api/status.ts";
 import { renameSync } from "../../../io/world/platform/rename.ts";
 import { HAS_SIGNALS } from "../../../io/world/platform/signals.ts";
 import { assembleView, type ClusterView, type NodeView } from "../../../node/report/cluster-view.ts";
@@ -27,7 +26,7 @@ import {
 import { waitForPorts } from "../../shared/launch/ports.ts";
 import { RegionLinks } from "../../shared/launch/regions.ts";
 import { whyUnreachable } from "../../shared/remote/endpoint-probe.ts";
-import { fetchMembers, fetchStatus } from "../../shared/remote/http-client.ts";
+import { fetchMembers, fetchReadiness, fetchStatus, LoginRefused } from "../../shared/remote/http-client.ts";
 import { isEmpty, nextNumber, regionOfNode, writeMarker, type Marker } from "./directory.ts";
 
 export type DevEvent =
@@ -67,8 +66,13 @@ export interface DevNodeView {
   readonly cutLinks?: readonly string[];
   readonly pid: number | null;
   readonly ageMs: number;
-  readonly status: NodeStatus | null;
+  readonly isReady: boolean;
   readonly exit: ExitInfo | null;
+}
+
+/** With users, the status needs a login, which `kvorum dev` may not have. Then only the readiness is known. */
+interface Asked extends NodeView {
+  readonly isReady: boolean;
 }
 
 /** The two ends of a link, the lower number first. */
@@ -128,7 +132,7 @@ export class DevCluster {
    * Starts every node, and waits until all are ready and every shard has a leader. A node that dies meanwhile
    * is reported and skipped if the others suffice; otherwise this throws.
    */
-  async start(waiting: (reason: string) => void): Promise<ClusterView> {
+  async start(waiting: (reason: string) => void): Promise<ClusterView | null> {
     await waitForPorts(this.nodes, waiting);
     for (const process of this.#processes.values()) {
       if (this.#closing) break;
@@ -140,15 +144,16 @@ export class DevCluster {
     return view;
   }
 
-  async #whenReady(waiting: (reason: string) => void): Promise<ClusterView> {
+  async #whenReady(waiting: (reason: string) => void): Promise<ClusterView | null> {
     for (;;) {
       this.#refuseHopeless();
-      const view = await this.view();
-      const open = this.#blocker(view);
+      const asked = await this.#askAll();
+      const view = viewOf(asked);
+      const open = this.#blocker(asked, view);
       if (open === null) {
         // One may have died while the others were asked.
         this.#refuseHopeless();
-        return view!;
+        return view;
       }
       waiting(open);
       await sleep(POLL_MS);
@@ -156,14 +161,11 @@ export class DevCluster {
   }
 
   /** What is still missing, in words; null when nothing is. */
-  #blocker(view: ClusterView | null): string | null {
+  #blocker(asked: readonly Asked[], view: ClusterView | null): string | null {
     const running = this.alive.map((node) => node.name);
-    if (view === null) return `${running.join(", ")} to answer`;
-    const mute = view.nodes.filter(({ info, status }) => running.includes(info.name) && status === null);
+    const late = asked.filter((node) => running.includes(node.info.name) && !node.isReady);
+    const mute = late.filter(({ problem }) => problem !== null);
     if (mute.length > 0) return `${mute.map(({ info }) => info.name).join(", ")} to answer`;
-    const late = view.nodes.filter(
-      ({ info, status }) => running.includes(info.name) && status?.ready !== true,
-    );
     if (late.length > 0) {
       const reasons = new Map<string, string[]>();
       for (const { info, status } of late) {
@@ -172,6 +174,7 @@ export class DevCluster {
       }
       return [...reasons].map(([reason, names]) => `${names.join(", ")}: ${reason}`).join("; ");
     }
+    if (view === null) return null;
     const leaderless = leaderlessShards(view, running);
     if (view.shards.length < 2) return "the default keyspace to be created";
     return leaderless === 0 ? null : `${leaderless} of ${view.shards.length} groups to elect a leader`;
@@ -407,23 +410,14 @@ export class DevCluster {
         ...(process.cutLinks.length > 0 && { cutLinks: process.cutLinks.map(({ name }) => name) }),
         ageMs: process.age,
         exit: process.lastExit,
-        status: process.state === "running" ? (await this.#ask(process.node)).status : null,
+        isReady: process.state === "running" && (await this.#ask(process.node)).isReady,
       })),
     );
   }
 
-  /** The cluster as its running nodes see it; null when none answers. */
+  /** The cluster as its running nodes see it; null when none gives its status. */
   async view(): Promise<ClusterView | null> {
-    const nodes = await Promise.all(
-      [...this.#processes.values()].map((process) =>
-        process.state === "running" ? this.#ask(process.node) : unasked(process),
-      ),
-    );
-    // A node that is ready knows the catalog best.
-    const seen =
-      nodes.find(({ status }) => status?.ready === true) ?? nodes.find(({ status }) => status !== null);
-    if (seen === undefined) return null;
-    return assembleView({ url: `http://${seen.info.http}`, status: seen.status! }, nodes);
+    return viewOf(await this.#askAll());
   }
 
   // Internals
@@ -490,9 +484,8 @@ export class DevCluster {
           `Its log says more: ${node.logFile}`,
         );
       }
-      const { status } = await this.#ask(node);
-      // With users, the status needs a login, which `kvorum dev` may not have.
-      if (status?.ready ?? process.hasStarted) {
+      const { status, isReady } = await this.#ask(node);
+      if (isReady) {
         this.#emit({ type: "ready", node, afterMs: performance.now() - before });
         if (this.#leaderless) this.#watchLeaders();
         return;
@@ -535,7 +528,8 @@ export class DevCluster {
         }
         await sleep(POLL_MS / 2);
       }
-      if (mine === this.#leaderWatch) {
+      // Without a status, nothing is known of the leaders.
+      if (mine === this.#leaderWatch && open > 0) {
         this.#leaderless = true;
         this.#emit({ type: "leaderless", groups: open, afterMs: LEADER_TIMEOUT_MS });
       }
@@ -584,17 +578,30 @@ export class DevCluster {
     }
   }
 
-  async #ask(node: NodeLayout): Promise<NodeView> {
+  #askAll(): Promise<Asked[]> {
+    return Promise.all(
+      [...this.#processes.values()].map(async (process) =>
+        process.state === "running" ? this.#ask(process.node) : unasked(process),
+      ),
+    );
+  }
+
+  async #ask(node: NodeLayout): Promise<Asked> {
     const info = infoOf(node, true);
     const before = performance.now();
     const timeoutMs = this.#askMs;
     try {
-      const status = await fetchStatus(`http://${info.http}`, timeoutMs);
-      return { info: { ...info, id: status.id ?? info.id }, status, problem: null };
+      const url = `http://${info.http}`;
+      const status = await fetchStatus(url, timeoutMs).catch((error: unknown) => {
+        if (error instanceof LoginRefused) return null;
+        throw error;
+      });
+      const isReady = status?.ready ?? (await fetchReadiness(url, timeoutMs));
+      return { info: { ...info, id: status?.id ?? info.id }, status, problem: null, isReady };
     } catch (error) {
       if (performance.now() - before >= timeoutMs)
         this.#askMs = Math.max(this.#askMs, Math.min(2 * timeoutMs, ASK_MS.longest));
-      return { info, status: null, problem: whyUnreachable(error) };
+      return { info, status: null, problem: whyUnreachable(error), isReady: false };
     }
   }
 
@@ -620,8 +627,16 @@ function infoOf(node: NodeLayout, up: boolean): NodeView["info"] {
   };
 }
 
-function unasked(process: NodeProcess): NodeView {
-  return { info: infoOf(process.node, false), status: null, problem: process.state };
+function unasked(process: NodeProcess): Asked {
+  return { info: infoOf(process.node, false), status: null, problem: process.state, isReady: false };
+}
+
+function viewOf(nodes: readonly NodeView[]): ClusterView | null {
+  // A node that is ready knows the catalog best.
+  const seen =
+    nodes.find(({ status }) => status?.ready === true) ?? nodes.find(({ status }) => status !== null);
+  if (seen === undefined) return null;
+  return assembleView({ url: `http://${seen.info.http}`, status: seen.status! }, nodes);
 }
 
 /** Groups without a running leader. Merging groups have no leader, and are excluded. */

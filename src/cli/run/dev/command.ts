@@ -326,7 +326,7 @@ class DevRun {
     });
   }
 
-  async #welcome(view: ClusterView, tookMs: number): Promise<void> {
+  async #welcome(view: ClusterView | null, tookMs: number): Promise<void> {
     const { version, stdout, style } = this.#context;
     const nodes = await this.#cluster!.nodeViews();
     const { delayMs } = this.#cluster!;

@@ -80,6 +80,16 @@ const isAlive = (pid: number) => {
   }
 };
 
+it("sees that the nodes are ready although their status needs a login", async () => {
+  await dev();
+  await tell("stop");
+  await running[0]!.done;
+  writeFileSync(join(directory, "users"), "");
+  expect((await dev()).out()).toContain("3 nodes ready");
+  expect((await tell("restart", "2")).code).toBe(0);
+  expect((await tell("status")).out.match(/ ready /g)).toHaveLength(3);
+});
+
 describe("regions", () => {
   it("are assigned to the nodes, can be partitioned and killed as a whole, and are remembered", async () => {
     const states = async () =>

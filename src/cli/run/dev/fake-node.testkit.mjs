@@ -105,6 +105,8 @@ async function status() {
 const server = createServer((incoming, response) => {
   if (incoming.url !== "/ping") writeFileSync(join(dataDir, "asked"), incoming.url);
   if (incoming.url === "/ping") response.end("{}");
+  else if (existsSync(join(dirname(dataDir), "users")))
+    response.writeHead(incoming.url === "/health/ready" ? 200 : 401).end("{}");
   else if (incoming.url === "/v1/members")
     response.end(JSON.stringify({ members: known().map((id) => ({ id, name: `n${id}` })) }));
   else void status().then((body) => response.end(JSON.stringify(body)));

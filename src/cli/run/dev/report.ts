@@ -14,7 +14,7 @@ export interface Summary {
   readonly version: string;
   readonly directory: string;
   readonly nodes: readonly DevNodeView[];
-  readonly view: ClusterView;
+  readonly view: ClusterView | null;
   readonly tookMs: number;
   readonly consolePort: number;
   /** One way, between two regions. */
@@ -24,7 +24,7 @@ export interface Summary {
 /** The page that a start ends with. */
 export function summaryText(summary: Summary, style: Style): string {
   const { nodes, view } = summary;
-  const ready = nodes.filter(({ status }) => status?.ready === true);
+  const ready = nodes.filter(({ isReady }) => isReady);
   const count =
     ready.length === nodes.length
       ? `${plural(nodes.length, "node")} ready`
@@ -87,7 +87,7 @@ function stateText(entry: DevNodeView, style: Style): string {
   switch (entry.state) {
     case "running":
       if (entry.isCut) return style.yellow("cut off");
-      return entry.status?.ready === true ? style.green("ready") : style.yellow("starting");
+      return entry.isReady ? style.green("ready") : style.yellow("starting");
     case "paused":
       return style.yellow(`paused ${formatDuration(entry.ageMs)}`);
     case "stopped":

@@ -162,6 +162,11 @@ export async function fetchStatus(url: string, timeoutMs = timeout()): Promise<N
   return refuseOldRelease(body);
 }
 
+/** Needs no login. */
+export async function fetchReadiness(url: string, timeoutMs: number): Promise<boolean> {
+  return (await requestJson("GET", `${url}/health/ready`, timeoutMs)).ok;
+}
+
 /** `host`: a node's HTTP address, as the cluster reports it. */
 export function fetchMetrics(host: string): Promise<string> {
   const read = async (response: IncomingMessage): Promise<string> => {
