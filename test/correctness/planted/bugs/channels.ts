@@ -40,7 +40,7 @@ export const CHANNEL_BUGS: readonly PlantedBug[] = [
     breaks: "A message that finds the link to the sequencer full is acknowledged and dropped.",
     file: "sequence/submissions.ts",
     find: `this.#unsent.push(submission);`,
-    replace: `if (this.#bytesUnderWay >= WINDOW_BYTES) return submission.done(null); this.#unsent.push(submission);`,
+    replace: `if (this.#bytesUnderWay >= this.#window.bytes) return submission.done(null); this.#unsent.push(submission);`,
     scenarios: ["flood"],
   },
   {

@@ -39,6 +39,3 @@ export interface SequenceContext {
 
 /** Waiting is counted in ticks, so that a pause of this process is not taken for the silence of others. */
 export const TICK_MS = 200;
-
-/** Bytes under way on one link. More would delay the heartbeats that share it. */
-export const WINDOW_BYTES = 1 << 20;

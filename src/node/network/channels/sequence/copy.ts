@@ -1,13 +1,13 @@
 /** A node's copy of the sequence: takes pages of entries, gives them to others, and delivers what is committed. */
 import { nodeId } from "../../../../core/ids.ts";
+import { Assembly } from "./assembly.ts";
 import type { SequenceContext } from "./context.ts";
 import { type Entry, type Message, OPENING, type Standing, type Summary } from "./messages.ts";
-import { readParts, type ShardNumber } from "./parts.ts";
+import { type Piece, readParts, readPiece, type ShardNumber } from "./parts.ts";
 import { Tail } from "./tail.ts";
 
 export type Page = Message<"append" | "reset">;
 
-const PAGE_BYTES = 256 << 10;
 /** Typed clients tell duplicates by a publisher's numbers. Here all messages are numbered together. */
 const ONE_PUBLISHER = nodeId(1);
 
@@ -20,6 +20,7 @@ export class SequenceCopy {
   /** The entries up to here are those of the present sequencer. Null: nothing is known yet. */
   match: number | null = null;
   isEmpty = true;
+  readonly assembly: Assembly;
   readonly #context: SequenceContext;
   readonly #onProgress: () => void;
   /** The sequencer's last index when this copy began to follow it. */
@@ -30,6 +31,7 @@ export class SequenceCopy {
   /** `onProgress`: `commit` or `heard` has changed. */
   constructor(context: SequenceContext, onProgress: () => void) {
     this.#context = context;
+    this.assembly = new Assembly(context.clock);
     this.#onProgress = onProgress;
   }
 
@@ -79,11 +81,11 @@ export class SequenceCopy {
     return { type: "reset", term, index, indexTerm: this.tail.termAt(index)!, summary };
   }
 
-  /** The entries after `previous`, which must be in the tail, up to `last` at most. */
-  page(term: number, round: number, previous: number, last = this.tail.last): Message<"append"> {
+  /** The entries after `previous`, which must be in the tail, until they amount to so many `bytes`. */
+  page(term: number, round: number, previous: number, bytes: number): Message<"append"> {
     const { tail, commit } = this;
     const entries: Entry[] = [];
-    for (let at = previous; at < last && tail.bytes(previous, at) < PAGE_BYTES; at++)
+    for (let at = previous; at < tail.last && tail.bytes(previous, at) < bytes; at++)
       entries.push(tail.at(at + 1));
     const previousTerm = tail.termAt(previous)!;
     return {
@@ -138,6 +140,7 @@ export class SequenceCopy {
     this.#miss(Math.max(0, summary.messages - this.summary.messages));
     this.tail = new Tail(index, indexTerm);
     this.summary = summary;
+    this.assembly.reset(summary);
     this.commit = this.heard = this.match = index;
     this.isEmpty = false;
     this.#joinsAt = Infinity;
@@ -145,7 +148,8 @@ export class SequenceCopy {
     this.#onProgress();
   }
 
-  #apply({ origin, life, number, body }: Entry): void {
+  #apply(entry: Entry): void {
+    const { origin, life, number, body } = entry;
     const { summary } = this;
     if (origin === OPENING) {
       if (number === 0) return;
@@ -156,8 +160,18 @@ export class SequenceCopy {
     // A batch is submitted again to each new sequencer, until its node has seen it committed.
     const last = summary.origins.get(origin);
     if (last?.life === life && number <= last.number) return;
-    summary.origins.set(origin, { life, number });
-    readParts(body, this.#admits, this.#deliver);
+    const piece = readPiece(body);
+    summary.origins.set(origin, { life, number, isMidway: piece?.isLast === false });
+    const parts = piece === null ? body : this.assembly.add(entry, piece);
+    if (parts !== null) readParts(parts, this.#admits, this.#deliver);
+    else if (piece!.isLast) this.#skip(piece!);
+  }
+
+  /** The summary must become what it is at the nodes that have all pieces. */
+  #skip({ shard, count }: Piece): void {
+    if (shard !== null && !this.#admits(shard)) return;
+    this.summary.messages += count;
+    this.#miss(count);
   }
 
   /** Several replicas may submit the messages of a shard. */

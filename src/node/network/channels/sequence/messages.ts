@@ -2,27 +2,39 @@
 import { unreachable } from "../../../../core/assert.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../../../core/bytes.ts";
 import type { Bytes } from "../../../../core/encoding/pieces.ts";
-import { checkParts } from "./parts.ts";
+import type { NodeId } from "../../../../core/ids.ts";
+import { checkBody } from "./parts.ts";
 
 /** A batch of one process, or the opening of a term. */
 export interface Entry {
   readonly term: number;
-  /** The node that submitted it, or `OPENING`. */
+  /** The node and the lane that submitted it (`originOf`), or `OPENING`. */
   readonly origin: number;
   /** The incarnation of that node. */
   readonly life: number;
-  /** Counts the batches of that process. In an opening: the wall time if messages may be lost here, else 0. */
+  /** Counts the batches of that lane. In an opening: the wall time if messages may be lost here, else 0. */
   readonly number: number;
-  /** Encoded parts. */
+  /** Encoded parts, or a piece of one. */
   readonly body: Uint8Array;
 }
 
 export const OPENING = 0;
 
+/** A node submits the messages of its clients and those of the shards' logs independently. */
+export const LANE = { clients: 0, shards: 1 } as const;
+
+export const originOf = (node: NodeId, lane: number): number => 2 * node + lane;
+
+export interface LastBatch {
+  readonly life: number;
+  readonly number: number;
+  /** It is a piece, and not the last of its part. */
+  readonly isMidway: boolean;
+}
+
 /** What the committed entries add up to. */
 export interface Summary {
-  /** The last batch of each node. */
-  readonly origins: Map<number, { readonly life: number; readonly number: number }>;
+  readonly origins: Map<number, LastBatch>;
   /** The number of the last messages of each shard. */
   readonly marks: Map<number, number>;
   /** The wall time of the last opening at which messages may have been lost. */
@@ -59,8 +71,11 @@ type Messages = {
   reset: { readonly index: number; readonly indexTerm: number; readonly summary: Summary };
   ack: { readonly round: number; readonly match: number; readonly heard: number; readonly listens: boolean };
   /** Without a body it only asks whether batch `after` has arrived. */
-  submit: { readonly round: number; readonly after: number } & Omit<Entry, "term" | "origin">;
-  again: { readonly round: number };
+  submit: { readonly round: number; readonly lane: number; readonly after: number } & Omit<
+    Entry,
+    "term" | "origin"
+  >;
+  again: { readonly round: number; readonly lane: number };
 };
 
 export type Message<Type extends keyof Messages = keyof Messages> = {
@@ -83,7 +98,9 @@ export function encodeMessage(message: Message): Bytes {
   if ("round" in message) write(message.round);
   switch (message.type) {
     case "invite":
+      break;
     case "again":
+      write(message.lane);
       break;
     case "standing":
     case "fetch":
@@ -99,7 +116,7 @@ export function encodeMessage(message: Message): Bytes {
     case "reset": {
       const { origins, marks, unbrokenSince, messages } = message.summary;
       write(message.index, message.indexTerm, unbrokenSince, messages, origins.size);
-      for (const [node, { life, number }] of origins) write(node, life, number);
+      for (const [origin, { life, number, isMidway }] of origins) write(origin, life, number, isMidway);
       for (const [group, mark] of marks) write(group, mark);
       break;
     }
@@ -107,7 +124,7 @@ export function encodeMessage(message: Message): Bytes {
       write(message.match, message.heard, message.listens);
       break;
     case "submit":
-      write(message.after, message.life, message.number);
+      write(message.lane, message.after, message.life, message.number);
       writer.payload(message.body);
       break;
     default:
@@ -133,7 +150,7 @@ function readMessage(reader: ByteReader): Message {
     case "invite":
       return { type, term };
     case "again":
-      return { type, term, round: read() };
+      return { type, term, round: read(), lane: read() };
     case "standing":
       return { type, term, round: read(), standing: readStanding(reader) };
     case "fetch":
@@ -148,7 +165,8 @@ function readMessage(reader: ByteReader): Message {
     case "reset": {
       const [index, indexTerm, unbrokenSince, messages] = [read(), read(), read(), read()];
       const summary: Summary = { origins: new Map(), marks: new Map(), unbrokenSince, messages };
-      for (let left = read(); left > 0; left--) summary.origins.set(read(), { life: read(), number: read() });
+      for (let left = read(); left > 0; left--)
+        summary.origins.set(read(), { life: read(), number: read(), isMidway: flag() });
       while (reader.remaining > 0) summary.marks.set(read(), read());
       return { type, term, index, indexTerm, summary };
     }
@@ -159,6 +177,7 @@ function readMessage(reader: ByteReader): Message {
         type,
         term,
         round: read(),
+        lane: read(),
         after: read(),
         life: read(),
         number: read(),
@@ -180,6 +199,6 @@ const readStanding = (reader: ByteReader): Standing => ({
 
 function readBody(reader: ByteReader): Uint8Array {
   const body = reader.bytes();
-  checkParts(body);
+  checkBody(body);
   return body;
 }

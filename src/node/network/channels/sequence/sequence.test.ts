@@ -17,6 +17,7 @@ const TOLD = -1;
 class Room extends Story {
   readonly heard = new Map<string, number[]>();
   readonly outcomes = new Map<number, string>();
+  largestFrame = 0;
   #count = 0;
 
   constructor(options: Partial<ClusterOptions> = {}) {
@@ -64,10 +65,40 @@ class Room extends Story {
     return number;
   }
 
+  /** The first message of a shard that `host` leads, for which a script's caller waits at another node. */
+  sendFromShard(host: SimulatedHost, caller: SimulatedHost, size: number): number {
+    const number = ++this.#count;
+    const message = Buffer.alloc(size);
+    message.writeUInt32BE(number);
+    const shard = { group: 1, number: 1, previous: 0 };
+    host.node!.channels.sequence!.submit([[bytes("news"), message]], shard, () => undefined);
+    caller.node!.channels.sequence!.afterMark(shard.group, shard.number, (failure) =>
+      this.outcomes.set(number, failure?.code ?? "ok"),
+    );
+    return number;
+  }
+
   publish(host: SimulatedHost, size = 4, channel = "news", within = 30_000): string {
     const number = this.send(host, size, channel);
     this.until(`the answer to message ${number}`, () => this.outcomes.has(number), within);
     return this.outcomes.get(number)!;
+  }
+
+  /** Every link carries so many bytes a millisecond, one frame after the other. */
+  narrowLinks(rate: number): void {
+    const { network, scheduler } = this.cluster;
+    const freeAt = new Map<string, number>();
+    network.courier = (from, to, frame, arrive) => {
+      const link = `${from}>${to}`;
+      const at = Math.max(freeAt.get(link) ?? 0, scheduler.now()) + frame.length / rate;
+      freeAt.set(link, at);
+      this.largestFrame = Math.max(this.largestFrame, frame.length);
+      scheduler.after(at + 1 - scheduler.now(), () => void arrive());
+    };
+  }
+
+  get terms(): number[] {
+    return this.cluster.hosts.map(({ node }) => node!.channels.describe().epoch);
   }
 
   get all(): number[] {
@@ -181,10 +212,97 @@ test("a burst that waits for a slow link delays no small publisher at another no
   expect(room.outcomes.size).toBeLessThan(30);
 });
 
+test("a burst that waits for a slow link delays no small script whose shard is led by its node", () => {
+  const room = new Room();
+  const { leader, followers } = room;
+  const [slow, other] = followers;
+  room.cluster.network.setDelay(leader.name, slow!.name, { min: 250, max: 250 });
+  for (let i = 0; i < 30; i++) room.send(leader, MIB);
+  room.pass(500);
+  const number = room.sendFromShard(leader, other!, 4);
+  room.until("the script", () => room.outcomes.get(number) === "ok", 10);
+  expect(room.outcomes.size).toBeLessThan(30);
+});
+
+test.each([
+  ["the sequencer", 3000],
+  ["another node", 3000],
+  ["the sequencer", 1000],
+  ["another node", 1000],
+])("a large message at %s, on links of %i kB/s, costs no election and lets others pass", (where, rate) => {
+  const room = new Room();
+  const { leader, followers, terms } = room;
+  room.narrowLinks(rate);
+  const large = room.send(where === "the sequencer" ? leader : followers[0]!, 16 * MIB);
+  room.pass(1000);
+  expect(room.publish(followers[1]!)).toBe("ok");
+  room.until("the large message", () => room.outcomes.has(large), (20 * MIB) / rate);
+  room.pass(10_000);
+  expect([room.outcomes.get(large), room.terms]).toEqual(["ok", terms]);
+  for (const host of room.cluster.hosts) expect(room.at(host)).toEqual([2, 1]);
+  expect(room.largestFrame).toBeLessThan(MIB / 4);
+});
+
+test("the caller of a script waits for as long as its large message progresses", () => {
+  const room = new Room();
+  const { followers, terms } = room;
+  room.narrowLinks(1000);
+  const number = room.sendFromShard(followers[0]!, followers[1]!, 64 * MIB);
+  room.until("the script", () => room.outcomes.has(number), 90_000);
+  expect([room.shortfalls(), room.terms]).toEqual([[], terms]);
+});
+
+test("a large message outlasts its sequencer", () => {
+  const room = new Room();
+  const { leader, followers } = room;
+  room.narrowLinks(3000);
+  room.send(followers[0]!, 8 * MIB);
+  room.pass(1500);
+  leader.crash();
+  expect(room.shortfalls(followers)).toEqual([]);
+});
+
+test("nobody hears or misses a large message whose node dies midway", () => {
+  const room = new Room();
+  const [host] = room.followers;
+  room.narrowLinks(3000);
+  room.send(host!, 8 * MIB);
+  room.pass(1500);
+  host!.crash("process");
+  host!.start();
+  room.ready();
+  room.listen(host!);
+  room.publish(host!, MIB);
+  room.pass(1000);
+  for (const each of room.cluster.hosts) expect(room.at(each)).toEqual([2]);
+});
+
+test.each([
+  ["after it, if it goes on", false, [2]],
+  ["and is told, if it pauses", true, [TOLD, 2]],
+])("a node that starts amid a large message takes a subscriber %s", (_, pauses, heard) => {
+  const room = new Room();
+  const [host, restarted] = room.followers;
+  room.narrowLinks(3000);
+  room.send(host!, 16 * MIB);
+  room.pass(1000);
+  restarted!.crash("process");
+  if (pauses) host!.clock!.pause();
+  restarted!.start();
+  room.until("the start", () => restarted!.node?.channels.sequence?.hasJoined === true);
+  room.listen(restarted!);
+  host!.clock!.resume();
+  room.publish(host!);
+  room.pass(3000);
+  expect(room.at(restarted!)).toEqual(heard);
+  const counts = room.cluster.hosts.map(({ node }) => node!.channels.sequence!.status().messages);
+  expect(counts).toEqual([2, 2, 2]);
+});
+
 test("a publisher behind a slow link waits beyond the timeout", () => {
   const room = new Room();
   const { followers } = room;
-  // The simulated network has no bandwidth, so the frames are held as if behind a large one.
+  // The frames are held as if behind a large one, but heartbeats pass.
   const sequence = followers[0]!.node!.channels.sequence!;
   const pages: (() => void)[] = [];
   const onMessage = sequence.onMessage.bind(sequence);
@@ -312,7 +430,7 @@ test.each(seeds(extent({ gate: 2, soak: 100 })))(
     const senders = new Map<number, string>();
     for (let i = 0; i < 300; i++, room.pass(10 * random.next())) {
       const host = hosts[Math.floor(random.next() * hosts.length)]!;
-      senders.set(room.send(host), host.name);
+      senders.set(room.send(host, i % 30 === 0 ? 300_000 : 4), host.name);
       if (i === 100) room.leader.clock!.pause();
       if (i === 250) for (const { clock } of hosts) clock!.resume();
     }

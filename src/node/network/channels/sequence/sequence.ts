@@ -10,14 +10,16 @@ import type { TimerHandle } from "../../../../core/world.ts";
 import { failureReply } from "../../../../data/engine/failures.ts";
 import { type SequenceContext, TICK_MS } from "./context.ts";
 import { SequenceCopy, type Page } from "./copy.ts";
-import type { Message } from "./messages.ts";
+import { LANE, type Message, originOf } from "./messages.ts";
 import type { ChannelMessage, ShardNumber } from "./parts.ts";
 import { Takeover } from "./takeover.ts";
 import { Sequencer } from "./sequencer.ts";
-import { type Done, Submissions } from "./submissions.ts";
+import { type Done, Submissions, type Submit } from "./submissions.ts";
 
 interface Waiter {
   isReady(): boolean;
+  /** Asked once a tick. */
+  hasProgressed(): boolean;
   readonly done: Done;
   readonly failure: Failure;
   ticks: number;
@@ -40,11 +42,13 @@ const UNCONFIRMED = failureReply("timeout", `The message is not confirmed. ${NO_
 const MAX_TIMEOUTS = 12;
 /** For so long after a node is asked to join, it counts as one with subscribers. */
 const EXPECTING_TICKS = 10;
+/** A new sequencer fetches so much in a round trip. */
+const FETCH_BYTES = 256 << 10;
 
 export class ChannelSequence {
   readonly #context: SequenceContext;
   readonly #copy: SequenceCopy;
-  readonly #submissions: Submissions;
+  readonly #lanes: readonly Submissions[];
   readonly #waiters = new Set<Waiter>();
   /** Sequencers of earlier terms are ignored. */
   #term = 0;
@@ -67,7 +71,7 @@ export class ChannelSequence {
   constructor(context: SequenceContext) {
     this.#context = context;
     this.#copy = new SequenceCopy(context, () => this.#onProgress());
-    this.#submissions = new Submissions(context);
+    this.#lanes = Object.values(LANE).map((lane) => new Submissions(context, lane));
   }
 
   /** Whether this node's subscribers get every message from now on, or are told. */
@@ -98,7 +102,7 @@ export class ChannelSequence {
     if (this.#closed) done(failureReply("closing"));
     else if (this.#hasGivenUp && this.#context.isCutOff()) done(UNSENT);
     else {
-      this.#submissions.add({ messages, shard, done });
+      this.#lanes[shard === null ? LANE.clients : LANE.shards]!.add({ messages, shard, done });
       this.#takePart();
     }
   }
@@ -108,15 +112,22 @@ export class ChannelSequence {
     const wasListening = this.#listens;
     this.#expectingTicks = EXPECTING_TICKS;
     if (!wasListening && this.#isConnected && this.#sequencer === null) this.#acknowledge();
-    this.#wait(() => this.hasJoined, UNSENT, done);
+    this.#wait(() => this.hasJoined && !this.#copy.assembly.expectsGap, UNSENT, done);
   }
 
   /** Calls back once this node's subscribers have the shard's messages up to this number. */
   afterMark(group: number, number: number, done: Done): void {
+    let mark = this.markOf(group);
+    const hasProgressed = (): boolean => {
+      const before = mark;
+      mark = this.markOf(group);
+      return mark > before || this.#copy.assembly.isArrivingFrom(group);
+    };
     this.#wait(
       () => this.markOf(group) >= number,
       UNCONFIRMED,
       (failure) => (failure === null ? this.#context.audience.after(() => done(null)) : done(failure)),
+      hasProgressed,
     );
   }
 
@@ -168,10 +179,8 @@ export class ChannelSequence {
     this.#takeover = this.#sequencer = null;
     this.#disconnect();
     const closing = failureReply("closing");
-    this.#submissions.abandon(
-      failureReply("unknown", "The node stops before the message is confirmed."),
-      closing,
-    );
+    for (const lane of this.#lanes)
+      lane.abandon(failureReply("unknown", "The node stops before the message is confirmed."), closing);
     for (const waiter of this.#waiters) this.#end(waiter, closing);
   }
 
@@ -199,16 +208,18 @@ export class ChannelSequence {
     this.#takeover = null;
     this.#sequencer = sequencer;
     for (const [node, standing] of standings) sequencer.onStanding(node, 0, standing);
-    this.#isConnected = true;
-    this.#submissions.connect((submit) =>
-      sequencer.onSubmit(this.#context.self, { type: "submit", term, ...submit }),
-    );
+    this.#connect((submit) => sequencer.onSubmit(this.#context.self, { type: "submit", term, ...submit }));
     sequencer.advance();
+  }
+
+  #connect(send: (submit: Submit) => void): void {
+    this.#isConnected = true;
+    for (const lane of this.#lanes) lane.connect(send);
   }
 
   #disconnect(): void {
     this.#isConnected = false;
-    this.#submissions.disconnect();
+    for (const lane of this.#lanes) lane.disconnect();
   }
 
   #lead(from: NodeId, message: Message): void {
@@ -231,14 +242,16 @@ export class ChannelSequence {
         return this.#tellStanding(0);
       case "fetch": {
         const { standing } = message;
-        const page = copy.continues(standing) ? copy.page(term, 0, standing.commit) : copy.reset(term);
+        const page = copy.continues(standing)
+          ? copy.page(term, 0, standing.commit, FETCH_BYTES)
+          : copy.reset(term);
         return this.#context.send(leader, page);
       }
       case "append":
       case "reset":
         return this.#take(leader, message);
       case "again":
-        return this.#submissions.onAgain(message.round);
+        return this.#lanes[message.lane]?.onAgain(message.round);
       case "standing":
       case "ack":
       case "submit":
@@ -257,8 +270,7 @@ export class ChannelSequence {
     if (!isTaken) return this.#tellStanding(page.round);
     this.#round = page.round;
     if (!this.#isConnected) {
-      this.#isConnected = true;
-      this.#submissions.connect((submit) => {
+      this.#connect((submit) => {
         this.#context.wake();
         this.#context.send(leader, { type: "submit", term, ...submit });
       });
@@ -275,6 +287,10 @@ export class ChannelSequence {
       round,
       standing: this.#copy.standing,
     });
+  }
+
+  get #isSubmitting(): boolean {
+    return this.#lanes.some(({ isEmpty }) => !isEmpty);
   }
 
   get #listens(): boolean {
@@ -299,17 +315,19 @@ export class ChannelSequence {
     const { self, incarnation } = this.#context;
     this.#stalledTicks = 0;
     this.#hasGivenUp = false;
-    const own = this.#copy.summary.origins.get(self);
-    if (own?.life === incarnation) this.#submissions.settle(own.number);
+    for (const submissions of this.#lanes) {
+      const own = this.#copy.summary.origins.get(originOf(self, submissions.lane));
+      if (own?.life === incarnation) submissions.settle(own.number);
+    }
     this.#wake();
     if (this.#sequencer !== null) this.#sequencer.advance();
     else if (this.#isConnected && !this.#isTaking) this.#acknowledge();
   }
 
-  #wait(isReady: () => boolean, failure: Failure, done: Done): void {
+  #wait(isReady: () => boolean, failure: Failure, done: Done, hasProgressed = (): boolean => false): void {
     if (this.#closed) return done(failureReply("closing"));
     if (isReady()) return done(null);
-    this.#waiters.add({ isReady, done, failure, ticks: 0 });
+    this.#waiters.add({ isReady, hasProgressed, done, failure, ticks: 0 });
     this.#takePart();
   }
 
@@ -329,11 +347,13 @@ export class ChannelSequence {
     this.#sequencer?.tick();
     if (this.#leader !== self) this.#copy.tail.trim(this.#copy.commit, clock.now());
     if (this.#leader !== self && this.#leader !== null && !this.#isConnected) this.#tellStanding(0);
-    const isWaiting = !this.#submissions.isEmpty || this.#waiters.size > 0;
+    const isWaiting = this.#isSubmitting || this.#waiters.size > 0;
     this.#stalledTicks = isWaiting ? this.#stalledTicks + 1 : 0;
     this.#lostTicks = !this.#isConnected || this.#context.isCutOff() ? this.#lostTicks + 1 : 0;
     if (this.#stalledTicks > 1) this.#context.wake();
-    this.#submissions.tick();
+    for (const lane of this.#lanes) lane.tick();
+    this.#copy.assembly.expire();
+    this.#wake();
     this.#expectingTicks = Math.max(0, this.#expectingTicks - 1);
     this.#expire();
   }
@@ -344,10 +364,11 @@ export class ChannelSequence {
     // Half of it may have gone by before the loss of a link is noticed.
     const patience = this.#lostTicks * TICK_MS > timeout / 2 ? timeout : MAX_TIMEOUTS * timeout;
     for (const waiter of this.#waiters)
-      if (++waiter.ticks * TICK_MS > patience) this.#end(waiter, waiter.failure);
-    if (this.#submissions.isEmpty || stalled <= patience) return;
+      if (waiter.hasProgressed()) waiter.ticks = 0;
+      else if (++waiter.ticks * TICK_MS > patience) this.#end(waiter, waiter.failure);
+    if (!this.#isSubmitting || stalled <= patience) return;
     this.#stalledTicks = 0;
     this.#hasGivenUp = true;
-    this.#submissions.abandon(UNCONFIRMED, UNSENT);
+    for (const lane of this.#lanes) lane.abandon(UNCONFIRMED, UNSENT);
   }
 }

@@ -1,23 +1,24 @@
 /** Numbers the batches of all nodes during one term, and sends them on at a pace that subscribers can follow. */
 import type { NodeId } from "../../../../core/ids.ts";
-import { type SequenceContext, TICK_MS, WINDOW_BYTES } from "./context.ts";
+import { type SequenceContext, TICK_MS } from "./context.ts";
 import type { SequenceCopy } from "./copy.ts";
-import { type Entry, type Message, OPENING, type Standing } from "./messages.ts";
+import { type Entry, type Message, OPENING, originOf, type Standing } from "./messages.ts";
 import { NO_PARTS } from "./parts.ts";
+import { Window } from "./window.ts";
 
 /** Publishers wait while the subscribers of a node are so far behind. */
 const MAX_LAG_BYTES = 8 << 20;
-/** Up to this lag small batches of other nodes pass a burst, so that it slows only its own node's publishers. */
+/** Up to this lag small batches of other origins pass a burst, so that it slows only its own lane. */
 const MAX_LAG_OF_SMALL_BYTES = 40 << 20;
 const SMALL_BYTES = 16 << 10;
-/** The rate of the slowest link that is not taken for a dead one, in bytes a millisecond. */
-const SLOWEST_LINK = 1000;
+const PAGE_BYTES = 64 << 10;
 /** Nobody waits for a node that has been silent for so long. */
 const PATIENCE_MS = 1000;
 
 interface Follower {
   readonly node: NodeId;
   readonly round: number;
+  readonly window: Window;
   sent: number;
   /** The commit that it was told. */
   commit: number;
@@ -35,9 +36,9 @@ export class Sequencer {
   readonly #term: number;
   readonly #opening: number;
   readonly #followers = new Map<NodeId, Follower>();
-  /** The last batch that was taken from each node. */
-  readonly #taken = new Map<NodeId, { readonly life: number; readonly number: number }>();
-  /** Batches that wait for a slow node. Each node's window bounds its share. */
+  /** The last batch that was taken from each origin. */
+  readonly #taken = new Map<number, { readonly life: number; readonly number: number }>();
+  /** Batches that wait for a slow node. Each origin's window bounds its share. */
   readonly #waiting: Entry[] = [];
   #rounds = 0;
   #isAdvancing = false;
@@ -60,26 +61,31 @@ export class Sequencer {
     const known = this.#followers.get(node);
     if (known === undefined || round === known.round) this.#start(node, standing);
     // Its request may have crossed the answer. If not, it rejects this page.
-    else if (round === 0) this.#send(known, known.sent);
+    else if (round === 0) this.#send(known, 0);
     this.advance();
   }
 
   onAck(node: NodeId, { round, match, heard, listens }: Message<"ack">): void {
     const follower = this.#followers.get(node);
     if (follower?.round !== round) return;
-    follower.match = Math.min(match, follower.sent);
-    follower.heard = Math.min(heard, follower.sent);
+    const { tail } = this.#copy;
+    const { match: before, sent, window } = follower;
+    follower.match = Math.min(match, sent);
+    if (follower.match > before)
+      window.onArrival(tail.bytes(before, follower.match), tail.bytes(before, sent), sent < tail.last);
+    follower.heard = Math.min(heard, sent);
     follower.listens = listens;
     follower.isInDoubt = false;
     follower.silentTicks = 0;
     this.advance();
   }
 
-  onSubmit(origin: NodeId, { round, after, life, number, body }: Message<"submit">): void {
+  onSubmit(node: NodeId, { round, lane, after, life, number, body }: Message<"submit">): void {
+    const origin = originOf(node, lane);
     const term = this.#term;
     const last = this.#taken.get(origin);
     const taken = last?.life === life ? last.number : 0;
-    if (after > taken) this.#context.send(origin, { type: "again", term, round });
+    if (after > taken) this.#context.send(node, { type: "again", term, round, lane });
     else if (number > taken) {
       this.#taken.set(origin, { life, number });
       this.#waiting.push({ term, origin, life, number, body });
@@ -103,7 +109,7 @@ export class Sequencer {
       if (!isMember(node)) this.#followers.delete(node);
       // The last page or its acknowledgement may be lost.
       const isSilent = (isInDoubt || heard < sent) && follower.silentTicks++ > 0;
-      if (isSilent && isUp(node)) this.#send(follower, sent);
+      if (isSilent && isUp(node)) this.#send(follower, 0);
     }
     this.advance();
   }
@@ -141,12 +147,10 @@ export class Sequencer {
     return undefined;
   }
 
-  #isAwaited({ node, listens, silentTicks, match, sent }: Follower): boolean {
+  #isAwaited({ node, listens, silentTicks }: Follower): boolean {
     const { isUp, givesWay, roundTrip } = this.#context;
     if (!listens || !isUp(node) || givesWay(node)) return false;
-    // A single large message is acknowledged only when all of it has arrived.
-    const transfer = Math.max(0, this.#copy.tail.bytes(match, sent) - 2 * WINDOW_BYTES) / SLOWEST_LINK;
-    return silentTicks * TICK_MS < PATIENCE_MS + roundTrip() + transfer;
+    return silentTicks * TICK_MS < PATIENCE_MS + roundTrip();
   }
 
   #commit(voters: readonly NodeId[]): void {
@@ -167,6 +171,7 @@ export class Sequencer {
     const follower: Follower = {
       node,
       round: ++this.#rounds,
+      window: new Window(),
       sent,
       commit: 0,
       isInDoubt: true,
@@ -177,7 +182,7 @@ export class Sequencer {
     };
     this.#followers.set(node, follower);
     if (!goesOn) this.#context.send(node, copy.reset(this.#term));
-    this.#send(follower, sent);
+    this.#send(follower, 0);
   }
 
   #feed(follower: Follower): void {
@@ -186,18 +191,18 @@ export class Sequencer {
     if (tail.termAt(follower.match) === undefined) return this.#start(follower.node, null);
     // A node holds what its subscribers have not had, which must not be more than a tail.
     if (tail.termAt(follower.heard) === undefined) return;
-    while (follower.sent < tail.last && tail.bytes(follower.match, follower.sent) < WINDOW_BYTES)
-      this.#send(follower, tail.last);
-    if (follower.commit < Math.min(commit, follower.sent)) this.#send(follower, follower.sent);
+    while (follower.sent < tail.last && tail.bytes(follower.match, follower.sent) < follower.window.bytes)
+      this.#send(follower, PAGE_BYTES);
+    if (follower.commit < Math.min(commit, follower.sent)) this.#send(follower, 0);
   }
 
-  /** Sends the next page, which ends at `last` at the latest, and may be empty. */
-  #send(follower: Follower, last: number): void {
+  /** Sends the next page, of about so many bytes. */
+  #send(follower: Follower, bytes: number): void {
     const { self, send } = this.#context;
     const { node, round, sent } = follower;
     const copy = this.#copy;
     if (copy.tail.termAt(sent) === undefined) return this.#start(node, null);
-    const page = copy.page(this.#term, round, sent, last);
+    const page = copy.page(this.#term, round, sent, bytes);
     follower.sent += page.entries.length;
     // Where two are a majority, an entry is committed as it arrives, which saves its publisher a round trip.
     const voters = this.#context.voters();
