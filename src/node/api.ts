@@ -230,7 +230,7 @@ export interface Channels {
    * unchanged until then.
    */
   publish(channel: Uint8Array, message: Uint8Array, done: (outcome: PublishOutcome) => void): void;
-  /** The same, and tells the position of a message that a reliable channel has accepted. */
+  /** The same, and tells the position of the message, if a broadcast group has given it one. */
   publishNumbered(
     channel: Uint8Array,
     message: Uint8Array,
@@ -242,8 +242,8 @@ export interface Channels {
    */
   follows(channel: Uint8Array, positions: readonly Position[]): boolean;
   /**
-   * Calls back once this node receives what others publish under the guarantee of this channel or pattern; at
-   * once if it already does. A null failure means success.
+   * Calls back once this node receives what others publish in this channel or pattern; at once
+   * if it already does. A null failure means success.
    */
   join(channel: Uint8Array, done: (failure: Failure | null) => void, count?: number): void;
   /** Receives messages published from now on at this node, and at others once this node has joined. */

@@ -14,8 +14,8 @@ import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 
 /**
- * Identifies a message of a reliable channel: the publishing node's membership, and its sequence number
- * there.
+ * Identifies a message by the series that numbers it, and its number there. Before cluster version 13, each membership
+ * of a publishing node is a series, and only messages of reliable channels have a position.
  */
 export interface MessagePosition {
   readonly node: NodeId;

@@ -1,15 +1,16 @@
 /**
  * A declared channel, and its topics.
  *
- * A client publishes and subscribes at one node, and moves to another if that is lost. To preserve the order, the
- * client tells the new node which messages must come first. The node accepts no further message from the client
- * until it has delivered them (for `fifo:`, until all nodes have), or until the old node is removed and no node
- * has them.
+ * A client publishes and subscribes at one node, and moves to another if that is lost. Before cluster version 13, the
+ * order then depends on the client, which tells the new node which messages must come first. The node accepts no
+ * further message from the client until it has delivered them (for `fifo:`, until all nodes have), or until the old
+ * node is removed and no node has them.
  *
  * If its `timeout` passes first, `publish` fails with a definite `behind`. After 30 s of waiting at one node, the
  * waiting calls fail with a `behind` that says that the order is abandoned, and later calls proceed. A message
  * with an unknown outcome may arrive after later ones.
  */
+import type { MessagePosition } from "../../api/wire/channel-messages.ts";
 import type { Caller } from "../calls/caller.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { nameText, optionalNameText } from "../calls/name-text.ts";
@@ -45,7 +46,7 @@ export class Channel<In, Out = In> {
   readonly #values: Values<In, Out>;
   readonly #topic: string | undefined;
 
-  /** `prefix` selects the guarantee, such as `causal:`. */
+  /** `prefix` begins the name, such as `causal:`. */
   constructor(caller: Caller, prefix: string, declared: string, values: Values<In, Out>, topic?: string) {
     this.name = prefix + declared + (topic === undefined ? "" : `:${topic}`);
     this.#caller = caller;
@@ -57,7 +58,7 @@ export class Channel<In, Out = In> {
   }
 
   /**
-   * Returns the channel `NAME:topic`, with the same message type and guarantee, such as one per room or user.
+   * Returns the channel `NAME:topic`, with the same message type, such as one per room or user.
    * Topics cost nothing to create.
    */
   topic(topic: string): Channel<In, Out> {
@@ -68,7 +69,7 @@ export class Channel<In, Out = In> {
 
   /**
    * Publishes a message, and resolves to the number of subscribers that the node knows of. Messages are sent
-   * in call order, awaited or not, and at most once. After a `definite` error no subscriber receives the
+   * in call order across all channels, awaited or not, and at most once. After a `definite` error no subscriber receives the
    * message; after `unknown` or `timeout` they may, and it is not resent.
    */
   async publish(message: In, options: Bounds = {}): Promise<number> {
@@ -79,11 +80,12 @@ export class Channel<In, Out = In> {
 
   #publish(message: Uint8Array | Promise<Uint8Array>, options: Bounds): Promise<number> {
     const { timeout = this.#caller.defaultTimeout, signal } = options;
-    return publisherOf(this.#connection, this.#prefix).publish(
+    return publisherOf(this.#connection).publish(
       encodeText(this.name),
       message,
       timeout,
       signal,
+      this.#prefix,
     );
   }
 
@@ -110,7 +112,10 @@ export class Channel<In, Out = In> {
       topicAt: encodeText(`${this.#prefix}${this.#declared}:`).length,
       decode: this.#values.decode,
       // FIFO order does not order a message after those that its publisher has received.
-      onPosition: this.#prefix === "fifo:" ? null : publisherOf(this.#connection, this.#prefix).remember,
+      onPosition:
+        this.#prefix === "fifo:"
+          ? null
+          : (position: MessagePosition) => publisherOf(this.#connection).remember(this.#prefix, position),
     };
     return new Subscription(this.#connection, source, options);
   }

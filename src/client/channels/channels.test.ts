@@ -44,7 +44,8 @@ async function clientAt(story: Story, host: string) {
   let tell = (): void => undefined;
   const transport: ClientTransport = {
     listen(listener) {
-      tell = () => listener.onTopology({ nodes: [nodeId(1)], keyspaces: [], clusterVersion: PEER_VERSION });
+      const clusterVersion = story.host(host).peerVersion;
+      tell = () => listener.onTopology({ nodes: [nodeId(1)], keyspaces: [], clusterVersion });
       scheduler.after(1, tell);
     },
     refresh: () => void scheduler.after(1, tell),
@@ -124,6 +125,22 @@ test("each kind of channel carries a burst from one node to another, in the orde
   }
 });
 
+test("the order of the calls holds across channels with different prefixes, in one round trip", async () => {
+  const { story, run, pass } = scene();
+  const { db } = await clientAt(story, "n1");
+  const heard: number[] = [];
+  await run(db.plain.publish(0));
+  story.host("n1").node!.channels.subscribePattern(Buffer.from("*"), {
+    onMessage: (_channel, message) => heard.push(Number(Buffer.from(message).toString())),
+    onInterrupted: () => expect.unreachable(),
+  });
+  await run(
+    Promise.all(upTo(100).map((n) => (n % 2 === 0 ? db.plain : db.orders).publish(n, { timeout: 50 }))),
+  );
+  await pass(10);
+  expect(heard).toEqual(upTo(100));
+});
+
 test("topics, patterns, schemas, and messages that cannot be read", async () => {
   const { story, run, pass, record } = scene();
   const { db } = await clientAt(story, "n1");
@@ -169,6 +186,15 @@ describe("after a client switches nodes", () => {
       expect(heard).toEqual([1, 2, 3]);
     },
   );
+
+  test("messages with one prefix do not wait for the positions of another", async () => {
+    const { story, run, pass } = scene(WITH_GROUPS);
+    const { db, moveTo } = await clientAt(story, "n1");
+    await run(Promise.all([db.jobs.publish(1), ...upTo(5).map((n) => db.orders.publish(n))]));
+    await pass(1000);
+    moveTo("n2");
+    expect(await run(Promise.all([db.jobs.publish(2), db.chat.publish(1)]))).toEqual([0, 0]);
+  });
 
   test("a FIFO publisher also waits for nodes that lack messages which its new node has", async () => {
     const { story, run, pass, record } = scene(WITH_GROUPS);

@@ -14,7 +14,7 @@ const ORDERS = ["fifo", "causal", "total"] as const;
 export type ChannelOrder = (typeof ORDERS)[number];
 
 export type ChannelOptions = {
-  /** What Redis and HTTP clients call it, after the prefix of its guarantee. Default: as for a keyspace. */
+  /** What Redis and HTTP clients call it, after the prefix of its `order`. Default: as for a keyspace. */
   readonly name?: string;
 } & (
   | {
@@ -62,7 +62,7 @@ export function channel<In, Out>(given: ChannelOptions & ValueOptions<In, Out> =
   };
 }
 
-/** The beginning of a channel's name chooses its guarantee. */
+/** The beginning of a channel's name. It chooses a guarantee only before cluster version 13. */
 function prefixOf({
   order,
   spread = "direct",
@@ -75,16 +75,13 @@ function prefixOf({
   if (spread === "direct") return order === undefined ? "" : `${order}:`;
   if (spread !== "rumors") throw new KvorumError("bad-request", "A channel's spread is direct or rumors.");
   if (order === undefined) return "rumor:";
-  throw new KvorumError(
-    "bad-request",
-    "Rumors may miss a node, and an order needs every message: choose one.",
-  );
+  throw new KvorumError("bad-request", "A channel has an order or is spread by rumors: choose one.");
 }
 
 function checkedName(name: string): string {
   if (!/^(fifo|causal|total|rumor)(:|$)/.test(name)) return name;
   throw new KvorumError(
     "bad-request",
-    `A channel named "${name}" would choose a guarantee. Give it another name, and use order or spread.`,
+    `A channel named "${name}" would begin with a reserved prefix. Give it another name, and use order or spread.`,
   );
 }

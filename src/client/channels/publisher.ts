@@ -1,16 +1,17 @@
 /**
- * Publishes a client's messages of one guarantee, in order and at most once. Only one batch is in flight, so
+ * Publishes a client's messages, in order and at most once. Only one batch is in flight, so
  * a refused batch can be resent without being overtaken.
  *
- * After a change of node, the batch names the last messages that the client published and received. The new
- * node refuses it as `behind` until it would be ordered after them everywhere (R11 of
- * src/protocols/broadcast/SPEC.md).
+ * Before cluster version 13, each prefix has an order of its own. After a change of node, the batch names the
+ * last messages with its prefix that the client published and received. The new node refuses it as `behind` until it
+ * would be ordered after them everywhere (R11 of src/protocols/broadcast/SPEC.md).
  */
 import { MAX_LIST_LENGTH, type MessagePosition, type Refusal } from "../../api/wire/channel-messages.ts";
 import { LruMap } from "../../core/algorithms/bounded-maps.ts";
 import { type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
+import type { SINCE } from "../../core/versions.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { abortError, type AbortSignalLike, onAbort } from "../calls/abort-signal.ts";
 import { MAX_TIMEOUT_MS } from "../calls/caller.ts";
@@ -18,6 +19,7 @@ import { closedError } from "../errors.ts";
 import { type Answer, type ChannelConnection, type ConnectionUser } from "./connection.ts";
 
 interface Pending {
+  readonly prefix: string;
   readonly channel: Uint8Array;
   /** Null while an asynchronous schema checks it. */
   message: Uint8Array | null;
@@ -25,21 +27,30 @@ interface Pending {
   settle(outcome: number | Error): void;
 }
 
+/** What the next message with some prefix must follow. */
+interface Past {
+  /** The latest of each origin. */
+  readonly positions: LruMap<string, MessagePosition>;
+  /** The generation of the connection whose node is known to follow them. */
+  followedIn?: number;
+}
+
 /** A larger message leaves alone. */
 const BATCH_BYTES = 1 << 20;
 const MAX_PENDING = 16_384;
 const MAX_PENDING_BYTES = 64 << 20;
+/** The table itself would add to the size of the client. */
+const ONE_ORDER_SINCE: typeof SINCE.sequencedChannels = 13;
 const RETRY_MS = 50;
 /** Longer than the removal of a dead node takes, which decides what becomes of its last messages. */
 const MAX_BEHIND_MS = 30_000;
 
-const PUBLISHERS = new WeakMap<ChannelConnection, Map<string, Publisher>>();
+const PUBLISHERS = new WeakMap<ChannelConnection, Publisher>();
 
-/** One for each guarantee: its channels share an order, and never wait for those of another. */
-export function publisherOf(connection: ChannelConnection, prefix: string): Publisher {
-  const publishers = PUBLISHERS.get(connection) ?? new Map<string, Publisher>();
-  const publisher = publishers.get(prefix) ?? new Publisher(connection);
-  PUBLISHERS.set(connection, publishers.set(prefix, publisher));
+/** One for all channels, since they share an order. */
+export function publisherOf(connection: ChannelConnection): Publisher {
+  const publisher = PUBLISHERS.get(connection) ?? new Publisher(connection);
+  PUBLISHERS.set(connection, publisher);
   return publisher;
 }
 
@@ -52,14 +63,9 @@ class Publisher implements ConnectionUser {
   /** The id of the current or next batch; null while idle. */
   #id: number | null = null;
   #retry: TimerHandle | null = null;
-  /**
-   * Per origin, the latest position that the next message must follow, and the cluster these positions belong
-   * to.
-   */
-  readonly #positions = new LruMap<string, MessagePosition>(MAX_LIST_LENGTH);
+  /** By prefix, and the cluster that they belong to. */
+  readonly #pasts = new Map<string, Past>();
   #cluster: number | undefined;
-  /** The generation of the connection whose node is known to follow them. */
-  #followedIn: number | null = null;
   /** Since when the node of that generation has answered `behind`. */
   #behind: { readonly generation: number; readonly since: Millis } | null = null;
   /** Why the node has refused the last batch, if it has. */
@@ -74,10 +80,12 @@ class Publisher implements ConnectionUser {
     encoded: Uint8Array | Promise<Uint8Array>,
     timeout: Millis,
     signal: AbortSignalLike | undefined,
+    prefix = "",
   ): Promise<number> {
     return new Promise((resolve, reject) => {
       const refusal = this.#refuse(timeout, signal);
       const pending: Pending = {
+        prefix,
         channel,
         message: null,
         settle: (outcome) => {
@@ -103,11 +111,11 @@ class Publisher implements ConnectionUser {
   }
 
   /** Later publications follow the message at this position. */
-  readonly remember = (position: MessagePosition): void => {
-    this.#forgetOtherCluster();
+  remember(prefix: string, position: MessagePosition): void {
+    const { positions } = this.#pastOf(prefix);
     const origin = `${position.node}.${position.since}`;
-    if (position.number > (this.#positions.peek(origin)?.number ?? 0)) this.#positions.set(origin, position);
-  };
+    if (position.number > (positions.peek(origin)?.number ?? 0)) positions.set(origin, position);
+  }
 
   onOpen(): void {
     this.#refusal = null;
@@ -118,10 +126,11 @@ class Publisher implements ConnectionUser {
     const batch = this.#batch;
     if (answer.type !== "published" || batch === null) return;
     const { outcomes, last } = answer;
-    if (last !== null) this.remember(last);
+    const { prefix } = batch[0]!;
+    if (last !== null) this.remember(prefix, last);
     const lastAccepted = outcomes.findLastIndex((outcome) => typeof outcome === "number");
     if (lastAccepted >= 0) {
-      this.#followedIn = this.#connection.generation;
+      this.#pastOf(prefix).followedIn = this.#connection.generation;
       this.#behind = null;
     }
     let refusal: Refusal | null = null;
@@ -201,17 +210,19 @@ class Publisher implements ConnectionUser {
     const batch = connection.isOpen ? this.#nextBatch() : [];
     if (batch.length === 0) return;
     this.#batch = batch;
-    this.#forgetOtherCluster();
-    const after = this.#followedIn === connection.generation ? [] : [...this.#positions.values()];
+    const { followedIn, positions } = this.#pastOf(batch[0]!.prefix);
+    const after = followedIn === connection.generation ? [] : [...positions.values()];
     const publications = batch.map(({ channel, message }) => ({ channel, message: message! }));
     connection.send({ type: "publish", id, after, publications });
   }
 
   #nextBatch(): Pending[] {
     const batch: Pending[] = [];
+    const mayMix = (this.#connection.driver.topology?.clusterVersion ?? 0) >= ONE_ORDER_SINCE;
     let bytes = 0;
     for (const pending of this.#pending) {
       if (pending.message === null || batch.length === MAX_LIST_LENGTH) break;
+      if (!mayMix && pending.prefix !== (batch[0] ?? pending).prefix) break;
       bytes += bytesOf(pending);
       if (bytes > BATCH_BYTES && batch.length > 0) break;
       batch.push(pending);
@@ -231,7 +242,7 @@ class Publisher implements ConnectionUser {
     // Ordering is abandoned only with an error, so that the caller knows.
     if (code === "behind" && this.#behindFor() >= MAX_BEHIND_MS && this.#pending.size > 0) {
       this.#behind = null;
-      this.#positions.clear();
+      this.#pasts.clear();
       for (const pending of this.#pending) pending.settle(publishError("behind", `${BEHIND} ${GIVEN_UP}`));
     }
     this.#id = this.#connection.register(this);
@@ -249,10 +260,13 @@ class Publisher implements ConnectionUser {
     return now - this.#behind.since;
   }
 
-  #forgetOtherCluster(): void {
+  #pastOf(prefix: string): Past {
     const cluster = this.#connection.driver.topology?.cluster;
-    if (cluster !== this.#cluster) this.#positions.clear();
+    if (cluster !== this.#cluster) this.#pasts.clear();
     this.#cluster = cluster;
+    const past = this.#pasts.get(prefix) ?? { positions: new LruMap(MAX_LIST_LENGTH) };
+    this.#pasts.set(prefix, past);
+    return past;
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Shard channels, which Redis keeps in a separate namespace. Here a suffix marks them, because the prefix of
- * a channel name selects its delivery guarantee.
+ * a channel name selects its delivery guarantee before cluster version 13.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";

@@ -296,7 +296,7 @@ export class Forwarding {
   }
 
   #publish(keyspace: string, to: string, message: Message): void {
-    this.#lastPublished = publisherOf(connectionOf(this.#core.driver), "")
+    this.#lastPublished = publisherOf(connectionOf(this.#core.driver))
       .publish(channelOf(keyspace, to), encodeText(JSON.stringify(message)), ANSWER_TIMEOUT_MS, undefined)
       .catch((error: unknown) => this.#report(error));
   }

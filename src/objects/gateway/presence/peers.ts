@@ -237,7 +237,7 @@ export class Peers<Item> {
 
   #publish(to: string | null, text: string): Promise<unknown> {
     const channel = to === null ? gatewaysChannel(this.#keyspace) : inboxChannel(this.#keyspace, to);
-    return publisherOf(this.#connection, "")
+    return publisherOf(this.#connection)
       .publish(encodeText(channel), encodeText(text), HEARTBEAT_MS, undefined)
       .catch((error: unknown) => this.#listener.onError(error));
   }
