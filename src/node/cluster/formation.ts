@@ -391,7 +391,8 @@ export class Formation {
       if (members.length > 0) return this.#tryEnter(members, again);
       const problem = known.map((address) => this.#lastingProblem(address)).find(Boolean) ?? stranger;
       this.#context.waitingFor(
-        `a member of cluster ${clusterId}, which the option clusterId names${problem}`,
+        `a member of cluster ${clusterId}, which the option clusterId names${problem}. ` +
+          "If all its nodes have lost their data, remove the option to found a new cluster, and restore a backup",
       );
       again();
     });

@@ -94,6 +94,7 @@ describe("a founder that has lost its disk while the others are down", () => {
     n1.start();
     story.pass(5000);
     expect(story.statusOf("n1").cluster).toBeNull();
+    expect(story.statusOf("n1").obstacle?.reason).toContain("remove the option to found a new cluster");
     story.cluster.start();
     story.ready();
     expect(story.do("n1", "get old")).toBe("1");
