@@ -166,11 +166,9 @@ export function refuseWhileRestoring(catalog: Catalog, command: CatalogCommand):
   };
 }
 
-const RESTORING: ReadonlySet<string> = new Set([".restore", ".restore-vacate", ".restore-tokens", ".header"]);
-
 /** Commands with keys by which restores, backups and moves do their work. */
 export const isMaintenance = ({ name, housekeeping }: CommandSpec): boolean =>
-  housekeeping || RESTORING.has(name) || name.startsWith(".range-");
+  housekeeping || name === ".header" || name.startsWith(".restore") || name.startsWith(".range-");
 
 const sentenceOf = (closed: ClosedKeys | undefined): string | null =>
   closed === undefined ? null : closedKeysText(closed.keyspace);

@@ -243,6 +243,10 @@ export const targetSchema = z.object({
     .literal(true)
     .exactOptional()
     .meta({ description: "A restore of some of these keys is unfinished." }),
+  hasDamage: z
+    .literal(true)
+    .exactOptional()
+    .meta({ description: "Some of these keys are closed as damaged." }),
   replacedWith,
   unfinished: unfinishedSchema.meta({ description: "Those restores." }),
   others: z

@@ -510,3 +510,20 @@ test("damaged collections come back as they were, and one without elements is le
   expect(scene.do("n1", "exists u:intact u:deleted")).toBe(1);
   expect(scene.do("n1", "smembers u:surplus")).toMatch(/^DAMAGED/);
 });
+
+test("a rollback replaces keys that are closed as damaged, and a repair then opens them", async () => {
+  const [harm, scene] = [new Harm(1), new Scene()];
+  harm.run("sadd u:set a b", "set u:intact saved");
+  await scene.backUp("u", harm);
+  harm.remember();
+  harm.run("srem u:set a", "set u:intact later");
+  harm.revert("n1", element("a"));
+  harm.verify();
+  expect(JSON.stringify(await scene.restore({ replaces: true }, undefined, harm))).toContain(
+    "stay closed as damaged",
+  );
+  expect(harm.do("n1", "get u:intact")).toBe("saved");
+  harm.verify({});
+  expect(harm.do("n1", "scard u:set")).toBe(2);
+  harm.expectClean();
+});

@@ -64,6 +64,7 @@ export class Scene extends ClientStory {
       afterCheck = (_restore: Restore): void => undefined,
     },
     diesAt?: "create" | "clear" | "keys" | "open",
+    target: Story = this,
   ): Promise<unknown> {
     const [manifest, chunks] = [this.#manifest!, this.#chunks];
     const source: ChunkSource = {
@@ -73,7 +74,7 @@ export class Scene extends ClientStory {
       },
       verify: async () => undefined,
     };
-    const endpoint = new Restores(this.host("n1").node!);
+    const endpoint = new Restores(target.host("n1").node!);
     if (diesAt !== undefined) vi.spyOn(endpoint, diesAt).mockRejectedValue(new Error("killed"));
     const transfers = manifest.keyspaces.map((saved) => ({
       saved,
@@ -94,7 +95,7 @@ export class Scene extends ClientStory {
     };
     const restore = new Restore(endpoint, source, plan, SUPERVISION);
     return passing(
-      this.cluster,
+      target.cluster,
       restore
         .check()
         .then(() => afterCheck(restore))

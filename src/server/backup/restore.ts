@@ -189,6 +189,8 @@ export class Restore {
   readonly emptyCollections = new Set<string>();
   /** The keys that contradict themselves in the backup. Empty collections are left out, and the others restored. */
   readonly damagedKeys = new Set<string>();
+  /** The destinations with keys that are closed as damaged, which only a repair opens. */
+  readonly #withDamage = new Set<string>();
   readonly #limitNotes: string[] = [];
   /** The keyspaces to which keys of objects were sent. */
   readonly #withObjects = new Set<string>();
@@ -397,6 +399,7 @@ export class Restore {
       this.#endpoint.inspect(into.name, renamed(transfer, prefix), into.regions),
     );
     const { spec } = target;
+    if (target.hasDamage === true) this.#withDamage.add(into.name);
     checkUnfinished(
       keysOf(transfer),
       target,
@@ -646,6 +649,8 @@ export class Restore {
       notes.push(`${textOfKey(key)} was left out: it is a damaged collection without elements`);
     if (this.damagedKeys.size > 0)
       notes.push(`the backup holds ${describeDamage(this.damagedKeys)}. Run \`kvorum verify --repair\``);
+    for (const name of this.#withDamage)
+      notes.push(`${name} has keys that stay closed as damaged until you run \`kvorum verify --repair\``);
     for (const hash of code ? manifest.code : [])
       notes.push(
         ...(await this.#withRetries(async () => this.#endpoint.code(await this.#repository.get(hash)))),

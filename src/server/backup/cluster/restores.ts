@@ -20,6 +20,7 @@ import { MAX_VACATED_KEYS } from "../../../data/shard/backup/deleted-objects.ts"
 import { internalCallOf } from "../../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { ClaimedKeys } from "../../../node/catalog/command-types.ts";
+import { hasDamagedKeys } from "../../../node/catalog/damaged-keys.ts";
 import { localityOf, maxReplicas, whyPinUnmet, withLocality } from "../../../node/catalog/locality.ts";
 import { floorAboveKeyspace } from "../../../node/catalog/numbers.ts";
 import { covers, isRunning, overlaps, RUN_TOKEN } from "../../../node/catalog/restoring.ts";
@@ -86,6 +87,7 @@ export class Restores implements RestoreEndpoint {
     return {
       spec: keyspace === undefined ? null : specSchema.parse(keyspace),
       hasKeys: found.includes(true),
+      ...(hasDamagedKeys(accessOf(this.#node).catalog, name, prefix) && { hasDamage: true }),
       ...unfinished,
       ...(name === DEFAULT_KEYSPACE && {
         others: this.#node.keyspaces().flatMap((other) => (keyPrefixOf(other.name) === "" ? [] : other.name)),
