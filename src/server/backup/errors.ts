@@ -12,7 +12,7 @@ export class BackupError extends Error {
 /** A backup is encrypted with another key than the given one, or only one of the two has a key. */
 export class KeyMismatch extends BackupError {}
 
-/** A backup was taken, but is damaged or restores to other data. That is no fault of the command's options. */
+/** A backup was taken, but holds damage or restores to other data. That is no fault of the command's options. */
 export class TestFailed extends BackupError {}
 
 /** A node lacks the disk space for a restore, which has therefore not begun. */

@@ -13,7 +13,7 @@ import { type BeginFile, ShardCopier, type Log } from "./copier.ts";
 import type { BackupEndpoint, Changes, Cursor, Cut } from "./endpoint.ts";
 import { type Change, encodeChanges, NOTES, OUTLINE, WITHDRAWN } from "./changes.ts";
 import { Interruption } from "./errors.ts";
-import { halfRestoredNote, incompleteNote } from "./replacing.ts";
+import { halfRestoredNote, incompleteNote } from "./repository/flaws.ts";
 import { encodeOutline, firstOutline, type OutlinedKeyspace, OUTLINES_FILE } from "./repository/outlines.ts";
 import { releaseCut } from "./take.ts";
 

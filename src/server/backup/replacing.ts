@@ -18,30 +18,8 @@ import { covers, isIncomplete, ownersOf } from "../../node/catalog/restoring.ts"
 import type { ClosedKeys, RestoreRun } from "../../node/catalog/state.ts";
 import type { Target } from "./endpoint.ts";
 import { BackupError } from "./errors.ts";
-import { type Manifest, type Spec, timeText } from "./repository/manifest.ts";
+import { type Spec, timeText } from "./repository/manifest.ts";
 import { typed } from "./selection.ts";
-
-/** Stored in manifests, where `checkComplete` looks for these words. */
-export const halfRestoredNote = (keyspace: string): string =>
-  `${keyspace} was being restored, and may lack keys`;
-
-/** The same for a restore that was certain to have keys missing. A merge into keys that are in use is not. */
-export const incompleteNote = (keyspace: string): string =>
-  `${keyspace} had only a part of the keys that were being restored`;
-
-/** A backup or a moment may have caught an earlier restore with keys missing. `at` names it exactly. */
-export function checkComplete(
-  { keyspaces, notes }: Manifest,
-  noteOf: (keyspace: string) => string,
-  at: string,
-): void {
-  const note = keyspaces.map(({ spec }) => noteOf(spec.name)).find((each) => notes.includes(each));
-  if (note === undefined) return;
-  throw new BackupError(
-    `at that moment, ${note}; nothing was changed`,
-    `Choose another one with --at (kvorum backup list), or accept this one with --at ${at}`,
-  );
-}
 
 export function checkKeyLength({ name, limits }: Pick<Spec, "name" | "limits">, length: number): void {
   if (length > limits.maxKeyBytes)

@@ -23,7 +23,7 @@ import { joinedChunks } from "./cluster/leaderless-chunks.ts";
 import { withOffersReturned } from "./cluster/returned-offers.ts";
 import { type Chunks, type Ranges, snapshotChunks } from "./cluster/snapshot-chunks.ts";
 import { BackupError } from "./errors.ts";
-import { halfRestoredNote, incompleteNote } from "./replacing.ts";
+import { halfRestoredNote, incompleteNote } from "./repository/flaws.ts";
 import { type Manifest, type SavedKeyspace, sha256, timeText } from "./repository/manifest.ts";
 import type { KeptKeyspace, Outlines } from "./repository/outlines.ts";
 import type { Repository } from "./repository/repository.ts";

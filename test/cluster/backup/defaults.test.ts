@@ -1,6 +1,6 @@
 /** What backups and restores keep safe without being asked: tokens, users, intact backups, and file modes. */
 import { execFile } from "node:child_process";
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -8,11 +8,15 @@ import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../../src/core/replication/recovery-leap.ts";
 import { PIECE } from "../../../src/data/engine/work.ts";
 import { firstSerialOf } from "../../../src/data/types/directory/serials.ts";
+import { Backups } from "../../../src/server/backup/cluster/backups.ts";
+import { Restores } from "../../../src/server/backup/cluster/restores.ts";
+import { BackupError } from "../../../src/server/backup/errors.ts";
+import { damageNote } from "../../../src/server/backup/repository/flaws.ts";
 import { Restore } from "../../../src/server/backup/restore.ts";
 import { Folder } from "../../../src/server/backup/storage/folder.ts";
 import { missing } from "../../requirements.ts";
 import { MAIN } from "../../runner/bundle.ts";
-import { root, start, useRoot, wordsOf } from "./manual.testkit.ts";
+import { filesOf, root, start, useRoot, wordsOf } from "./manual.testkit.ts";
 
 useRoot();
 
@@ -34,6 +38,22 @@ function findDamage() {
   return spy;
 }
 const close = Object.getOwnPropertyDescriptor(Restore.prototype, "close")!.value as Restore["close"];
+
+/** Until it is restored, each cut finds closed keys in `default`. */
+function closeKeys() {
+  const spy = vi.spyOn(Backups.prototype, "cut").mockImplementation(async function (this: Backups, request) {
+    return { ...(await cut.call(this, request)), notes: [damageNote("default")] };
+  });
+  onTestFinished(() => spy.mockRestore());
+  return spy;
+}
+const cut = Object.getOwnPropertyDescriptor(Backups.prototype, "cut")!.value as Backups["cut"];
+
+/** Runs a restore that ends before its first key. */
+async function interrupt({ cli }: Cluster, line: string): Promise<void> {
+  const spy = vi.spyOn(Restores.prototype, "keys").mockRejectedValue(new BackupError("killed", ""));
+  await expect(cli(line).finally(() => spy.mockRestore())).rejects.toThrow("incomplete");
+}
 
 test("a second restore of one backup outruns the first one's cluster and its recoveries", async () => {
   const [source, first, second] = await Promise.all([start(), start(), start()]);
@@ -68,9 +88,7 @@ test("where no record can be kept, a restore into another cluster asks for the h
   await expect(target.cli("restore backups-asked")).rejects.toThrow("cannot be written");
   expect(await target.send("get a")).toBe(null);
   expect(await source.cli("restore backups-asked --merge")).toContain("1 already there");
-  expect(await target.cli("restore backups-asked --tokens-above 0")).toContain(
-    "note: the backup holds 1 damaged key",
-  );
+  expect(await target.cli("restore backups-asked --tokens-above 0")).toContain("1 key restored");
 });
 
 test("a restore adds users until the cluster has deleted one", async () => {
@@ -114,33 +132,136 @@ test("a rollback of a keyspace forgets the idempotency keys of the writes that i
   expect(await send("get p:n")).toBe(String(PIECE + 2));
 });
 
-test.each(["--every 1s", "--follow --every 1s"])(
-  "backup %s goes on after failed tests, which push out no intact backup",
-  async (schedule) => {
-    const { cli, env } = await start();
-    const place = `backups-${schedule.length}`;
-    const { id } = JSON.parse(await cli(`backup ${place} --json`)) as { id: string };
+test.each([
+  ["--every 1s --test", findDamage, 'holds 1 damaged key: "jobs"'],
+  ["--follow --every 1s --test", findDamage, 'holds 1 damaged key: "jobs"'],
+  ["--every 1s", closeKeys, "is stored, but is not whole"],
+  ["--follow --every 1s", closeKeys, "is stored, but is not whole"],
+])("backup %s goes on after damage, which pushes out no intact backup", async (schedule, harm, error) => {
+  const { cli, env } = await start();
+  const place = `backups-${schedule.length}`;
+  const { id } = JSON.parse(await cli(`backup ${place} --json`)) as { id: string };
+  const damage = harm();
+  const { run, err, signal } = fakeProcess({ env });
+  const ended = run(...wordsOf(`backup ${place} ${schedule} --keep 1`));
+  onTestFinished(() => signal("SIGTERM"));
+  await expect.poll(() => err().split(error).length).toBeGreaterThan(2);
+  signal("SIGTERM");
+  expect(await ended).toBe(0);
+  expect(await cli(`backup list ${place}`)).toContain(id);
+  damage.mockRestore();
+  await cli(`backup ${place} --test --keep 1`);
+  expect(readdirSync(join(root, place)).filter((name) => name.endsWith(".failed"))).toEqual([]);
+});
+
+/** Each adds a backup to the place, and lets a command find out that it is not whole. */
+const FLAWS: Record<string, (cluster: Cluster, place: string) => Promise<void>> = {
+  async "has failed its own test"({ cli }, place) {
     const damage = findDamage();
-    const { run, err, signal } = fakeProcess({ env });
-    const ended = run(...wordsOf(`backup ${place} ${schedule} --test --keep 1`));
-    onTestFinished(() => signal("SIGTERM"));
-    await expect.poll(() => err().split('holds 1 damaged key: "jobs"').length).toBeGreaterThan(2);
-    signal("SIGTERM");
-    expect(await ended).toBe(0);
-    expect(await cli(`backup list ${place}`)).toContain(id);
+    await expect(cli(`backup ${place} --test --keep 1`)).rejects.toThrow("holds 1 damaged key");
     damage.mockRestore();
-    await cli(`backup ${place} --test --keep 1`);
-    expect(readdirSync(join(root, place)).filter((name) => name.endsWith(".failed"))).toEqual([]);
+  },
+  async "has failed a later test"({ cli }, place) {
+    await cli(`backup ${place}`);
+    const damage = findDamage();
+    await expect(cli(`backup verify ${place} --test`)).rejects.toThrow("holds 1 damaged key");
+    damage.mockRestore();
+  },
+  async "has shown damage in a restore"({ cli }, place) {
+    await cli(`backup ${place}`);
+    const damage = findDamage();
+    expect(await cli(`restore ${place} --merge`)).toContain("note: the backup holds 1 damaged key");
+    damage.mockRestore();
+  },
+  async "has closed keys"({ cli }, place) {
+    const damage = closeKeys();
+    for (const line of [`backup ${place} --keep 1`, "backup - > closed.kvorum"])
+      await expect(cli(line)).rejects.toThrow("is stored, but is not whole");
+    damage.mockRestore();
+  },
+  async "has caught a rollback"(cluster, place) {
+    await cluster.cli(`backup ${place}-other`);
+    await interrupt(cluster, `restore ${place}-other --keyspace default --replace`);
+    await cluster.cli(`backup ${place} --test --keep 1`);
+  },
+};
+
+test.each(Object.keys(FLAWS))(
+  "a backup that %s is shown, not counted, and restored only by name",
+  async (flaw) => {
+    const [source, { cli, send }] = await Promise.all([start(), start()]);
+    const place = `backups-${flaw.replaceAll(" ", "-")}`;
+    await source.send("set a 1");
+    await source.cli(`backup ${place}`);
+    await FLAWS[flaw]!(source, place);
+    expect(await cli(`backup prune ${place} --keep 1`)).toContain("removed 0 backups");
+    const [intact, flawed] = JSON.parse(await cli(`backup list ${place} --json`)) as {
+      id: string;
+      time: string;
+    }[];
+    expect([intact, flawed]).toMatchObject([{ flaws: [] }, { flaws: [expect.any(String)] }]);
+    expect(await cli(`backup list ${place}`)).toContain("NOT WHOLE");
+    await expect(cli(`backup verify ${place}`)).rejects.toThrow("1 of 2 backups is not whole");
+    for (const flags of ["", " --keyspace default", ` --at ${flawed!.time}`])
+      await expect(cli(`restore ${place}${flags}`)).rejects.toThrow("this backup is not whole");
+    await cli(`restore ${place} --at ${flawed!.id}`);
+    await cli(`restore ${place} --merge --at ${intact!.id}`);
+    expect(await send("get a")).toBe("1");
   },
 );
 
-test("damage fails a test, a restore names it, and the intact backup survives pruning", async () => {
-  const { cli } = await start();
-  await cli("backup backups-damaged");
-  findDamage();
-  await expect(cli("backup backups-damaged --test --keep 1")).rejects.toThrow("holds 1 damaged key");
-  expect(await cli("backup prune backups-damaged --keep 1")).toContain("removed 0 backups");
-  expect(await cli("restore backups-damaged")).toContain("note: the backup holds 1 damaged key");
+test("a backup that has lost a file pushes out no other, until the file is back", async () => {
+  const { cli, send } = await start();
+  await cli("backup backups-torn");
+  const earlier = filesOf("backups-torn");
+  await send("set a 1");
+  const { id } = JSON.parse(await cli("backup backups-torn --json")) as { id: string };
+  rmSync(filesOf("backups-torn").find((file) => file.endsWith(".gz") && !earlier.includes(file))!);
+  await expect(cli("backup verify backups-torn")).rejects.toThrow("is missing");
+  expect(await cli("backup prune backups-torn --keep 1")).toContain("removed 0 backups");
+  await cli("backup backups-torn");
+  expect(await cli("backup verify backups-torn")).toContain(`${id}: sound`);
+});
+
+test("closed keys hold up no other keyspace, and a command that would overlook them gets no cut", async () => {
+  const { cli, send, env } = await start();
+  await cli("keyspace create orders --shards 1");
+  await send("set orders:1 a");
+  closeKeys();
+  await expect(cli("backup backups-closed")).rejects.toThrow("not whole");
+  expect(await cli("restore backups-closed --keyspace orders --as copy")).toContain("1 key restored");
+  const answer = await fetch(`http://${env.KVORUM_URL}/v1/backup/cut`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ keyspaces: [], attempt: 1 }),
+  });
+  expect([answer.ok, await answer.text()]).toEqual([false, expect.stringContaining("closed as damaged")]);
+});
+
+test("a replacement's backup stands for the lost cluster only in the keyspaces that it had got by then", async () => {
+  const [lost, first, second] = await Promise.all([start(), start(), start()]);
+  await lost.cli("keyspace create orders --shards 1");
+  for (const key of ["a", "orders:1"]) await lost.send(`set ${key} 1`);
+  const { id } = JSON.parse(await lost.cli("backup backups-heirs --json")) as { id: string };
+  const isRefused = async (flags = ""): Promise<boolean> => {
+    const answer = await second.cli(`restore backups-heirs --merge --dry-run${flags}`).catch(String);
+    expect(answer).toMatch(/has replaced another one|would restore/);
+    return !answer.includes("would restore");
+  };
+  await interrupt(first, "restore backups-heirs");
+  await first.cli("backup backups-heirs");
+  expect(await isRefused()).toBe(true);
+  await first.cli("restore backups-heirs");
+  expect(await isRefused()).toBe(true);
+
+  await second.cli(`restore backups-heirs --keyspace orders --at ${id}`);
+  await second.cli(`restore backups-heirs --prefix a --at ${id}`);
+  await second.cli("backup backups-heirs");
+  expect([await isRefused(), await isRefused(" --keyspace orders")]).toEqual([true, false]);
+  await second.cli(`restore backups-heirs --keyspace default --merge --at ${id}`);
+  expect(await isRefused()).toBe(true);
+  await second.cli("backup backups-heirs");
+  expect(await isRefused()).toBe(false);
 });
 
 test.skipIf(missing("a POSIX shell", process.platform === "win32"))(

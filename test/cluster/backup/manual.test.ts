@@ -265,7 +265,7 @@ test("--replace accepts a restore point of half-replaced keys only by its exact 
   loseOneChunk(() => Promise.reject(new BackupError("killed", "")));
   await expect(cli(`${replace} --prefix a --retry-for 1ms`)).rejects.toThrow("incomplete");
   const aside = `restore backups-moment --keyspace default --as aside --at ${new Date().toISOString()} --dry-run`;
-  await expect.poll(() => cli(aside).catch(String)).toContain("would restore");
+  await expect.poll(() => cli(aside).catch(String)).toContain("is not whole");
   signal("SIGTERM");
   await ended;
   await cli(`${replace} --prefix a`);

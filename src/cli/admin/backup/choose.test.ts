@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { type Spec, timeText } from "../../../server/backup/repository/manifest.ts";
 import { stored } from "../../../server/backup/repository/repository.testkit.ts";
 import { Repository } from "../../../server/backup/repository/repository.ts";
-import { choosePoint } from "./choose.ts";
+import { choosePoint, endsOfEarlierClusters } from "./choose.ts";
 
 const SPEC: Spec = {
   name: "p",
@@ -35,4 +35,14 @@ test("a time is in a gap if the log has stalled or ended there, however briefly"
       [1800, true],
       [1850, false],
     ]);
+  }));
+
+test("a recovered cluster has the data of its predecessors, and skipped tokens prove nothing", () =>
+  Repository.temporary(async (repository) => {
+    const keyspaces = [{ spec: SPEC, commandNumber: 1e12, keys: 0, bytes: 0, shards: [] }];
+    await repository.commit({ ...(await stored(repository, 1000)), keyspaces });
+    const newest = { ...(await stored(repository, 2000)), keyspaces, cluster: "d" };
+    const endsFor = (recoveredFrom: string[]): Promise<number[]> =>
+      endsOfEarlierClusters(repository, { ...newest, recoveredFrom }, [], () => true);
+    expect([await endsFor([]), await endsFor(["c"])]).toEqual([[1000], []]);
   }));

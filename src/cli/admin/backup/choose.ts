@@ -1,8 +1,8 @@
 /** Selects a backup from a directory, and the point in time after it to restore. */
-import { RECOVERY_LEAP } from "../../../core/replication/recovery-leap.ts";
 import type { RestoreRun } from "../../../node/catalog/state.ts";
 import { BackupError, unlessMissing } from "../../../server/backup/errors.ts";
-import { countOf, type Manifest, stampOf, timeText } from "../../../server/backup/repository/manifest.ts";
+import { inheritanceOf, lineageOf } from "../../../server/backup/repository/heirs.ts";
+import { type Manifest, stampOf, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Outlines } from "../../../server/backup/repository/outlines.ts";
 import { type Pin, PIN_LIFETIME_MS } from "../../../server/backup/repository/pins.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
@@ -116,20 +116,23 @@ export async function choosePoint(
 
 /**
  * After a total loss, a schedule that still runs backs up the empty replacement within seconds. Returns the last
- * moments with these keyspaces of the clusters before `newest`, latest first, unless its own was restored or recovered.
+ * moments with these keyspaces of the clusters before `newest`, latest first, unless it has got the needed ones.
  */
 export async function endsOfEarlierClusters(
   repository: Repository,
   newest: Manifest,
   keyspaces: readonly string[],
+  isNeeded: (name: string) => boolean,
 ): Promise<number[]> {
-  if (countOf(newest).commandNumber >= RECOVERY_LEAP) return [];
+  const isInherited = await inheritanceOf(repository.storage, newest);
   const ends: number[] = [];
   for (const [cluster, ids] of await repository.idsByCluster()) {
-    if (cluster === newest.cluster) continue;
+    if (lineageOf(newest).includes(cluster)) continue;
     try {
       const found = await newestWith(repository, ids, keyspaces, Infinity);
-      if (found !== undefined && found.time < newest.time) ends.push(found.time);
+      if (found === undefined || found.time >= newest.time) continue;
+      const needed = await found.outlines.at(found.time, isNeeded);
+      if (![...needed.keys()].every(isInherited)) ends.push(found.time);
     } catch (error) {
       // Damage to another backup must not prevent a restore.
       if (!(error instanceof BackupError)) throw error;

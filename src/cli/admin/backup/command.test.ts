@@ -36,5 +36,10 @@ test("a test restore names damaged keys, and fails until they are repaired", () 
     source.run("del u:set");
     source.pass(1000);
     await backUp();
+    expect(await verify("--test")).toEqual({
+      code: 1,
+      text: expect.stringMatching(/all equal[^]*1 of 2 backups is not whole/),
+    });
+    await repository.exclusively(() => repository.prune(1));
     expect(await verify("--test")).toEqual({ code: 0, text: expect.stringMatching(/1 key, all equal/) });
   }));

@@ -13,7 +13,9 @@ import { withRetries } from "../../../server/backup/attempts.ts";
 import type { BackupEndpoint, Cut, ReportEndpoint } from "../../../server/backup/endpoint.ts";
 import { BackupError, TestFailed } from "../../../server/backup/errors.ts";
 import { withPoint } from "../../../server/backup/point.ts";
+import { damageNote, type Mark, notesAmong } from "../../../server/backup/repository/flaws.ts";
 import { chunksOf, type Manifest, timeText } from "../../../server/backup/repository/manifest.ts";
+import type { Pin } from "../../../server/backup/repository/pins.ts";
 import type { Repository, Sink } from "../../../server/backup/repository/repository.ts";
 import { streamSink } from "../../../server/backup/repository/stream.ts";
 import { takeBackup } from "../../../server/backup/take.ts";
@@ -88,7 +90,7 @@ export function defineBackup(backup: Command, context: CliContext): void {
     .option("--json", "print JSON")
     .action(action(list));
   command(backup, "verify <source>")
-    .description("Check every backup against its checksums. Exit code 0: all are sound.")
+    .description("Check every backup against its checksums. Exit code 0: all are sound and whole.")
     .addOption(selector("--at <time|id>", "only this backup"))
     .option(...TEST_OPTION)
     .action(action(verify));
@@ -160,6 +162,16 @@ async function take(
   return manifest;
 }
 
+/** The backup is stored all the same, since the other keys need it. */
+function checkUndamaged(manifest: Manifest): void {
+  const damage = notesAmong(manifest, [damageNote]);
+  if (damage.length === 0) return;
+  throw new TestFailed(
+    `the backup ${manifest.id} is stored, but is not whole: ${damage.join("; ")}`,
+    "Run `kvorum verify --repair`, and take another backup.",
+  );
+}
+
 /** The backup is sound whether or not the cluster learns of it, so a failure is only a note. */
 async function record(
   endpoint: ReportEndpoint,
@@ -221,9 +233,11 @@ async function toStream(flags: Flags, context: CliContext, session: Session): Pr
   };
   await recordingFailure(flags, session, async () => {
     const sink = streamSink(write, keyOf(flags, context));
-    await session.withCluster(async (cluster) =>
-      record(cluster, await take(cluster, sink, flags, session, stderr), flags, null, session),
-    );
+    await session.withCluster(async (cluster) => {
+      const manifest = await take(cluster, sink, flags, session, stderr);
+      checkUndamaged(manifest);
+      await record(cluster, manifest, flags, null, session);
+    });
   });
 }
 
@@ -266,16 +280,19 @@ function toRepository(
   };
   let startedAt = 0;
   const finishAt = async (endpoint: ReportEndpoint, manifest: Manifest): Promise<void> => {
+    checkUndamaged(manifest);
     try {
       if (flags.test === true) session.say(await testRestore(repository, manifest, session), aside);
     } catch (error) {
-      if (error instanceof TestFailed) await repository.markFailed(manifest.id);
+      if (error instanceof TestFailed) await repository.setMark(manifest.id, "failed", true);
       throw error;
     }
     // Backups that take longer than their period follow each other, and are not overdue.
     const interval = Math.ceil(Math.max(period, performance.now() - startedAt));
     await record(endpoint, manifest, flags, repeats ? interval : null, session);
     if (keep === null) return;
+    if ((await repository.flaws(manifest)).length > 0)
+      session.warn("note: this backup is not whole, and does not count towards --keep");
     // A backup that comes early must not displace those that cover the time before it.
     const since = flags.follow === true ? manifest.time - keep * period : Infinity;
     for (const id of await repository.prune(keep, since, notePinned(session)))
@@ -329,23 +346,51 @@ async function visitEach(
       unusable++;
       session.warn(`${id}: ${error.message}`);
     });
-  if (unusable === 0) return null;
-  return new CliError(
-    `${unusable} of ${plural(ids.length, "backup")} cannot be used`,
+  return unusable === 0 ? null : unsound(unusable, ids, "cannot be used");
+}
+
+const unsound = (count: number, ids: readonly string[], what: string): CliError =>
+  new CliError(
+    `${count} of ${plural(ids.length, "backup")} ${what}`,
     "Take a new one, or restore a sound one with --at ID.",
   );
+
+/** Records the result of a check. The pin shows whether the place can be written. */
+async function setMark(
+  repository: Repository,
+  id: string,
+  pin: Pin | null,
+  mark: Mark,
+  isSet: boolean,
+): Promise<void> {
+  if (pin?.isHeld === true) await repository.setMark(id, mark, isSet);
 }
 
 const list = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
   withSource(source, flags, context, session, async (repository) => {
-    const all: (ReturnType<typeof summaryOf> & { until: string })[] = [];
+    const all: (ReturnType<typeof summaryOf> & { until: string; flaws: string[] })[] = [];
     const failure = await visitEach(repository, await repository.ids(), session, async (id) => {
       const manifest = await repository.manifest(id);
       const until = await repository.momentUpTo(manifest, Infinity);
       const { names: keyspaces } = await repository.outlines(manifest, until);
-      all.push({ ...summaryOf(manifest), keyspaces, until: timeText(until) });
+      all.push({
+        ...summaryOf(manifest),
+        keyspaces,
+        until: timeText(until),
+        flaws: await repository.flaws(manifest),
+      });
     });
-    const columns = ["ID", "TIME", "CHANGES UNTIL", "KEYS", "SIZE", "KEYSPACES"].map((title) => ({ title }));
+    const hasFlaws = all.some(({ flaws }) => flaws.length > 0);
+    const titles = [
+      "ID",
+      "TIME",
+      "CHANGES UNTIL",
+      "KEYS",
+      "SIZE",
+      "KEYSPACES",
+      ...(hasFlaws ? ["NOT WHOLE"] : []),
+    ];
+    const columns = titles.map((title) => ({ title }));
     const rows = all.map((each) => [
       each.id,
       each.time,
@@ -353,6 +398,7 @@ const list = (source: string, flags: Flags, context: CliContext, session: Sessio
       String(each.keys),
       formatBytes(each.bytes),
       each.whole ? "(all)" : each.keyspaces.join(" "),
+      ...(hasFlaws ? [each.flaws.join("; ") || "-"] : []),
     ]);
     context.stdout.write(
       flags.json === true ? `${JSON.stringify(all)}\n` : table(columns, rows, context.style),
@@ -366,26 +412,57 @@ const verify = (source: string, flags: Flags, context: CliContext, session: Sess
     const ids =
       at === undefined ? await repository.ids() : [(await choosePoint(repository, [], at)).manifest.id];
     const sound = new Set<string>();
+    const flawed = new Set<string>();
     const failure = await visitEach(repository, ids, session, async (id) => {
       const pin = await repository.pin(id);
       try {
         const manifest = await repository.manifest(id);
         const chunks = chunksOf(manifest);
-        await repository.verify(chunks, session.signal, sound, (done) =>
-          session.onProgress(`checking ${id}`, { done, total: chunks.length, unit: "chunk" }),
-        );
+        const onChecked = (done: number): void =>
+          session.onProgress(`checking ${id}`, { done, total: chunks.length, unit: "chunk" });
+        await repository.verify(chunks, session.signal, sound, onChecked).catch(async (error: unknown) => {
+          if (error instanceof BackupError) await setMark(repository, id, pin, "torn", true);
+          throw error;
+        });
+        // A later backup stores a damaged chunk anew.
+        await setMark(repository, id, pin, "torn", false);
         await repository.verifyChanges(manifest, session.signal);
-        session.say(`${id}: sound`);
+        const flaws = await repository.flaws(manifest);
+        if (flaws.length === 0) return session.say(`${id}: sound`);
+        flawed.add(id);
+        session.warn(`${id}: its files are intact, but ${flaws.join("; ")}`);
       } finally {
         await pin?.remove();
       }
     });
     if (failure !== null) throw failure;
-    if (test !== true) return;
-    const { point, pin } = await choosePinned(repository, () => choosePoint(repository, [], at));
-    const tested = withPoint(repository, point, session, (...backup) => testRestore(...backup, session));
-    session.say(await tested.finally(() => pin.remove()));
+    if (test === true) {
+      const manifest = await testPoint(repository, at, session);
+      if ((await repository.flaws(manifest)).length === 0) flawed.delete(manifest.id);
+    }
+    if (flawed.size > 0) throw unsound(flawed.size, ids, `${flawed.size === 1 ? "is" : "are"} not whole`);
   });
+
+/** Returns the backup that has passed. */
+async function testPoint(
+  repository: Repository,
+  at: string | undefined,
+  session: Session,
+): Promise<Manifest> {
+  const { point, pin } = await choosePinned(repository, () => choosePoint(repository, [], at));
+  const { manifest } = point;
+  try {
+    session.say(await withPoint(repository, point, session, (...backup) => testRestore(...backup, session)));
+    // A later moment may lack the key by which the backup has failed.
+    if (point.time === manifest.time) await setMark(repository, manifest.id, pin, "failed", false);
+    return manifest;
+  } catch (error) {
+    if (error instanceof TestFailed) await setMark(repository, manifest.id, pin, "failed", true);
+    throw error;
+  } finally {
+    await pin.remove();
+  }
+}
 
 async function prune(directory: string, flags: Flags, context: CliContext, session: Session): Promise<void> {
   const keep = keepOf(flags.keep!);

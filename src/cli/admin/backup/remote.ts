@@ -91,7 +91,7 @@ export async function withCluster<T>(
       finished: (backup) => post("backup/finished", backup),
       reached: ({ resolution = 0, ...moment }) => post(`backup/reached?resolution=${resolution}`, moment),
       failed: (backup) => post("backup/failed", backup),
-      cut: (request) => post("backup/cut", request),
+      cut: (request) => post("backup/cut?heedsDamage=true", request),
       chunk: (cut, part, index) => post("backup/chunk", { cut, part, index }),
       copy: (request) => post("backup/copy", request),
       release: (cut) => post("backup/release", { cut }),

@@ -8,7 +8,8 @@ import { describeDamage } from "../../../server/backup/damaged-keys.ts";
 import { RestoreStopped } from "../../../server/backup/errors.ts";
 import { floorOf, leastTokenOf } from "../../../server/backup/fencing.ts";
 import { withPoint } from "../../../server/backup/point.ts";
-import { checkComplete, halfRestoredNote, incompleteNote } from "../../../server/backup/replacing.ts";
+import { halfRestoredNote, incompleteNote, notesAmong } from "../../../server/backup/repository/flaws.ts";
+import { recordHeir } from "../../../server/backup/repository/heirs.ts";
 import { countOf, sha256, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
 import { recordedSkips, recordSkip } from "../../../server/backup/repository/skips.ts";
@@ -98,9 +99,16 @@ function tokenOf(text: string): number {
 /** `ends`: the last moments of the earlier clusters. */
 const ofReplacement = (ends: readonly number[], newest: string): CliError =>
   new CliError(
-    "the newest backup is of a cluster that has replaced another one without getting its data; nothing was restored",
+    "the newest backup is of a cluster that has replaced another one, and is not known to have got all its data; nothing was restored",
     `For the earlier cluster's data, add ${ends.map((time) => `--at ${timeText(time)}`).join(", or for the one before it, ")} ` +
       `(for the replacement's, --at ${newest}).`,
+  );
+
+/** `at` names the backup or moment exactly. */
+const notWhole = (flaws: readonly string[], at: string): CliError =>
+  new CliError(
+    `this backup is not whole: ${flaws.join("; ")}; nothing was changed`,
+    `Choose another one with --at (kvorum backup list), or accept this one with --at ${at}`,
   );
 
 const tokensUnknown = (isStream: boolean): CliError =>
@@ -168,7 +176,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
 
         const isWhole = (keyspace ?? prefix ?? match ?? as) === undefined;
         if (at === undefined && unfinished === null) {
-          const ends = await endsOfEarlierClusters(repository, point.manifest, keyspace ?? []);
+          const ends = await endsOfEarlierClusters(repository, point.manifest, keyspace ?? [], isNeeded);
           if (ends.length > 0) throw ofReplacement(ends, backup.time);
         }
         const kept = await (await repository.outlines(point.manifest, point.time)).at(point.time, isNeeded);
@@ -218,12 +226,15 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           const restore = new Restore(cluster, chunks, plan, session);
           await restore.check();
           const exactly = point.time === point.manifest.time ? backup.id : backup.time;
-          if (replace && at !== exactly) checkComplete(manifest, halfRestoredNote, exactly);
-          // After a total loss, a copy that was being restored on the side must not hold up all other keyspaces. Nor
-          // must one tenant's restore hold up another's: the backup does not say which keys it lacks.
-          const mayLackKeys = (isSource || !isWhole) && (prefix ?? match ?? object) === undefined;
-          if (!replace && unfinished === null && at === undefined && mayLackKeys)
-            checkComplete(manifest, incompleteNote, exactly);
+          // One tenant's restore must not hold up another's: the backup does not say which keys it lacks.
+          const tolerated =
+            (prefix ?? match ?? object) === undefined ? [] : notesAmong(manifest, [incompleteNote]);
+          const flaws = [
+            ...(await repository.flaws(manifest, backup.id)).filter((each) => !tolerated.includes(each)),
+            // A replacement deletes keys, so a doubt is enough.
+            ...(replace ? notesAmong(manifest, [halfRestoredNote]) : []),
+          ];
+          if (flaws.length > 0 && at !== exactly && unfinished === null) throw notWhole(flaws, exactly);
           const canRecord = !isStream && pin.isHeld;
           if (!isSource && !canRecord && tokens.length === 0) throw tokensUnknown(isStream);
           const { keyspaces: names, pendingWork, countingTables } = restore;
@@ -251,6 +262,11 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           isUnfinished = true;
           const result = await runResumably(restore, repository, point, replace === true);
           isUnfinished = false;
+          if (canRecord && !isSource && (prefix ?? match ?? object ?? as) === undefined) {
+            const restored = transfers.map(({ into }) => into.name);
+            await recordHeir(repository.storage, target, floor, isWhole && manifest.whole ? null : restored);
+          }
+          if (canRecord && restore.damagedKeys.size > 0) await repository.setMark(backup.id, "failed", true);
           const { onlyUsers } = history;
           const leftOut = manifest.users.flatMap(({ name }) =>
             onlyUsers?.includes(name) === false ? name : [],

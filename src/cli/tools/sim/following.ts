@@ -4,7 +4,7 @@ import type { Log } from "../../../server/backup/copier.ts";
 import type { BackupEndpoint } from "../../../server/backup/endpoint.ts";
 import { ChangeFollower } from "../../../server/backup/follower.ts";
 import { withPoint } from "../../../server/backup/point.ts";
-import { halfRestoredNote } from "../../../server/backup/replacing.ts";
+import { halfRestoredNote } from "../../../server/backup/repository/flaws.ts";
 import type { Manifest } from "../../../server/backup/repository/manifest.ts";
 import { Repository } from "../../../server/backup/repository/repository.ts";
 import { takeBackup } from "../../../server/backup/take.ts";

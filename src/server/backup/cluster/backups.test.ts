@@ -27,13 +27,16 @@ test("a restart leaves the last failure, until the next backup", async () => {
   expect(reasons()).toEqual([]);
 });
 
-test("no backup is taken of a keyspace whose keys are closed as damaged", async () => {
+test("a cut names the keyspaces whose keys are closed as damaged, and has all others", async () => {
   const story = new Harm(2);
   story.run("set u:a old");
   story.remember();
   story.run("set u:a new");
   story.revert("n1", header("u:a"));
   story.verify();
-  const cut = new Backups(new Holder(story.host("n1").node!)).cut({ keyspaces: [], attempt: 0 });
-  await expect(passing(story.cluster, cut)).rejects.toThrow("u has keys that are closed as damaged");
+  const cut = new Backups(new Holder(story.host("n1").node!)).cut({ keyspaces: [], attempt: 1 });
+  expect(await passing(story.cluster, cut)).toMatchObject({
+    keyspaces: [{ spec: { name: "default" } }, { spec: { name: "u" } }],
+    notes: ["u had keys that were closed as damaged"],
+  });
 });

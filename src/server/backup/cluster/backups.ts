@@ -26,7 +26,7 @@ import type {
   ReportEndpoint,
 } from "../endpoint.ts";
 import { BackupError, Interruption } from "../errors.ts";
-import { halfRestoredNote, incompleteNote } from "../replacing.ts";
+import { damageNote, halfRestoredNote, incompleteNote } from "../repository/flaws.ts";
 import { specSchema, stampOf, usersSchema } from "../repository/manifest.ts";
 import { CursorFeed, firstCursor } from "./cursor-feed.ts";
 import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, keysOf, randomBase } from "./cut.ts";
@@ -235,11 +235,13 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
     );
     if (shapeOf(await this.#choose(names)) !== shapeOf(chosen))
       throw new Interruption("a keyspace was created, dropped, migrated or given more shards");
-    const halfRestored = keyspaces
-      .map(({ spec }) => spec.name)
-      .filter((each) => wasRestoring(accessOf(node).catalog, each, before.version));
-
-    const incomplete = incompleteAmong(accessOf(node).catalog, halfRestored);
+    const after = accessOf(node).catalog;
+    const taken = keyspaces.map(({ spec }) => spec.name);
+    const halfRestored = taken.filter((each) => wasRestoring(after, each, before.version));
+    // The snapshots are from some time between the two catalogs.
+    const incomplete = [...new Set([before, after].flatMap((each) => incompleteAmong(each, halfRestored)))];
+    // A backup copies one replica, whose version of a closed key may be the wrong one.
+    const damaged = taken.filter((each) => hasDamagedKeys(before, each) || hasDamagedKeys(after, each));
 
     const whole = names.length === 0;
     const home = whole ? snapshots.find(({ shard }) => shard.keyspace === DEFAULT_KEYSPACE) : undefined;
@@ -247,10 +249,16 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
       id: `${stampOf(time)}-${name}`,
       time,
       cluster: cluster!,
+      ...(after.predecessors && { recoveredFrom: after.predecessors.map((each) => each.cluster) }),
       version,
       whole,
       pauseMilliseconds,
-      notes: [...notes, ...halfRestored.map(halfRestoredNote), ...incomplete.map(incompleteNote)],
+      notes: [
+        ...notes,
+        ...halfRestored.map(halfRestoredNote),
+        ...incomplete.map(incompleteNote),
+        ...damaged.map(damageNote),
+      ],
       users: whole ? usersSchema.parse(node.users()) : [],
       keyspaces,
       code: home === undefined ? null : partOf(home.read({ type: "code" })),
@@ -281,15 +289,7 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
       if (isExternal(keyspace))
         throw new BackupError(`the data of ${name} is in ${keyspace.replication}`, "Back it up there.");
     }
-    const chosen = all.filter(({ name }) => names.length === 0 || names.includes(name));
-    // A backup copies one replica, and a restore would make its version of a key the only one.
-    const damaged = chosen.find(({ name }) => hasDamagedKeys(accessOf(this.#holder.node).catalog, name));
-    if (damaged !== undefined)
-      throw new BackupError(
-        `${damaged.name} has keys that are closed as damaged`,
-        "Run `kvorum verify --repair`, and then take the backup.",
-      );
-    return chosen;
+    return all.filter(({ name }) => names.length === 0 || names.includes(name));
   }
 
   /** Without a snapshot, the keys are read after the notes of the cut are fixed. */

@@ -77,6 +77,10 @@ export const momentSchema = z.object({
   id: z.string().regex(/^[\w-]+$/),
   time: count.meta({ description: "Milliseconds since 1970." }),
   cluster: z.string(),
+  recoveredFrom: z
+    .array(z.string())
+    .exactOptional()
+    .meta({ description: "The clusters that `kvorum recover` has made this one from." }),
   version: z.string(),
   whole: z.boolean().meta({ description: "All keyspaces, with users, scripts and functions." }),
   pauseMilliseconds: count,

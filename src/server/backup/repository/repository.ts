@@ -1,7 +1,7 @@
 /**
  * The backups in one storage: `manifests/ID.json`, the shared `chunks/ab/SHA256.gz`, and `changes/ID.log` with
- * the files beside it. With a key, all three are encrypted, and chunks are `chunks/ab/HMAC.enc`. An empty file
- * `ID.failed` marks a backup that has failed its test.
+ * the files beside it. With a key, all three are encrypted, and chunks are `chunks/ab/HMAC.enc`. Empty files
+ * `ID.MARK` record what checks have found (`flaws.ts`).
  */
 import { randomUUID } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -15,6 +15,7 @@ import { fileOfPiece } from "../storage/growing-file.ts";
 import type { Storage } from "../storage/storage.ts";
 import { ChangeLog, ChangeLogWriter } from "./change-log.ts";
 import type { BackupKey } from "./encryption.ts";
+import { ALL_MARKS, flawsOf, type Mark } from "./flaws.ts";
 import {
   chunksOf,
   type Count,
@@ -55,7 +56,7 @@ const CHUNK_FILE = /^chunks\/[0-9a-f]{2}\/[0-9a-f]{64}\.(gz|enc)/;
 const CHANGES_FILE = /^changes\/(\d{8}T\d{9}Z-\w+)\.(?:log|outlines|copy-\d+)$/;
 
 const manifestFile = (id: string): string => `manifests/${id}.json`;
-const failedFile = (id: string): string => `${id}.failed`;
+const markFile = (id: string, mark: Mark): string => `${id}.${mark}`;
 const changesFile = (id: string, file: string): string => `changes/${id}.${file}`;
 
 export class Repository implements Sink {
@@ -315,14 +316,26 @@ export class Repository implements Sink {
     await storage.sync([manifestFile(manifest.id)]);
   }
 
-  /** From now on the backup takes no older one's place in `prune`. */
-  async markFailed(id: string): Promise<void> {
-    await this.storage.touch(failedFile(id));
-    await this.storage.sync([failedFile(id)]);
+  /** Needs no lock, since a reader may be the one that finds out. */
+  async setMark(id: string, mark: Mark, isSet: boolean): Promise<void> {
+    if (isSet === (await this.#marks(id)).includes(mark)) return;
+    const file = markFile(id, mark);
+    await (isSet ? this.storage.touch(file) : this.storage.remove(file));
+    await this.storage.sync([file]);
+  }
+
+  async #marks(id: string): Promise<Mark[]> {
+    const names = (await this.storage.entries(`${id}.`, /./)).map(({ name }) => name);
+    return ALL_MARKS.filter((mark) => names.includes(markFile(id, mark)));
+  }
+
+  /** Why the backup, or a moment or selection of it, is known not to be whole. */
+  async flaws(manifest: Manifest, id = manifest.id): Promise<string[]> {
+    return flawsOf(manifest, await this.#marks(id));
   }
 
   /**
-   * Removes old backups and returns their ids. The newest are kept per series (one cluster and set of
+   * Removes old backups and returns their ids. The newest without flaws are kept per series (one cluster and set of
    * keyspaces), so that backups of an empty replacement do not displace those of the lost cluster. Also keeps
    * everything needed to restore to a time from `since` on, and pinned backups, which are reported to
    * `onPinned`. Removes nothing if a manifest is unreadable.
@@ -339,7 +352,8 @@ export class Repository implements Sink {
       needed.add(manifest.id);
       for (const hash of chunksOf(manifest)) needed.add(this.#chunkFile(hash));
     };
-    const failed = new Set((await this.storage.entries("", /\.failed$/)).map(({ name }) => name));
+    const files = new Set((await this.storage.entries("", /./)).map(({ name }) => name));
+    const marksOf = (id: string): Mark[] => ALL_MARKS.filter((mark) => files.has(markFile(id, mark)));
     const old: string[] = [];
     for (const id of (await this.idsInSureOrder()).reverse()) {
       const manifest = await this.manifest(id);
@@ -348,7 +362,7 @@ export class Repository implements Sink {
       const newer = counts.get(series) ?? 0;
       if (newer >= keep && reach.get(series)! <= since) old.push(id);
       else need(manifest);
-      if (failed.has(failedFile(id))) continue;
+      if (flawsOf(manifest, marksOf(id)).length > 0) continue;
       counts.set(series, newer + 1);
       reach.set(series, manifest.time);
     }
@@ -364,7 +378,7 @@ export class Repository implements Sink {
       }
     }
     await this.storage.sync(old.map(manifestFile));
-    for (const file of removed.map(failedFile)) if (failed.has(file)) await this.storage.remove(file);
+    for (const id of removed) for (const mark of marksOf(id)) await this.storage.remove(markFile(id, mark));
     await this.#sweep("changes", (name) => {
       const id = CHANGES_FILE.exec(fileOfPiece(name))?.[1];
       return id !== undefined && !needed.has(id);

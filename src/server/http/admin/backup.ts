@@ -34,6 +34,7 @@ import {
   unfinishedSchema,
 } from "../../backup/endpoint.ts";
 import { BackupError, Interruption, RestoreStopped } from "../../backup/errors.ts";
+import { damageNote, notesAmong } from "../../backup/repository/flaws.ts";
 import { specSchema, usersSchema } from "../../backup/repository/manifest.ts";
 import type { Authentication } from "../access/authentication.ts";
 import { parseJson, readBody } from "../body.ts";
@@ -73,6 +74,11 @@ const RESOLUTION = z.object({
     .max(MAX_RESOLUTION_MS)
     .optional()
     .meta({ description: "Milliseconds from one moment to the next." }),
+});
+const HEEDS_DAMAGE = z.object({
+  heedsDamage: z.literal("true").optional().meta({
+    description: "Also cut keyspaces with keys that are closed as damaged, and say so in the notes.",
+  }),
 });
 const BODY = { bytes: MAX_CHUNK_BYTES, of: "a restore" };
 
@@ -121,8 +127,19 @@ export const BACKUP_ROUTES: readonly Route[] = [
     summary: "Take snapshots at one moment, and hold them until five minutes after the last read",
     input: cutRequestSchema,
     answer: cutSchema,
-    async run({ backups, audit }, request) {
+    query: HEEDS_DAMAGE,
+    async run({ backups, audit }, request, _, query) {
+      const { heedsDamage } = parsed(HEEDS_DAMAGE, query);
       const cut = await backups.cut(request);
+      const damage = notesAmong(cut, [damageNote]);
+      // Commands up to 1.4.0 would take the backup for a whole one, and prune the intact ones.
+      if (damage.length > 0 && heedsDamage === undefined) {
+        for (const id of [cut.id, ...(cut.feed === undefined ? [] : [cut.feed])]) await backups.release(id);
+        throw new BackupError(
+          damage.join("; "),
+          "Run `kvorum verify --repair`, or upgrade this kvorum command.",
+        );
+      }
       audit({ type: "backup", id: cut.id, keyspaces: request.keyspaces });
       return cut;
     },

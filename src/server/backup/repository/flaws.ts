@@ -1,0 +1,41 @@
+/**
+ * Why a backup is known not to be whole. Such a backup takes no other one's place
+ * when old ones are pruned, `list` and `verify` show it, and a restore uses it only if it is named (SPEC.md, BK27).
+ */
+import type { Manifest, Spec } from "./manifest.ts";
+
+/** The notes are stored in manifests and logs, where they are recognized by their words. */
+export type NoteOf = (keyspace: string) => string;
+
+export const halfRestoredNote: NoteOf = (keyspace) => `${keyspace} was being restored, and may lack keys`;
+
+/** The same for a restore that was certain to have keys missing. A merge into keys that are in use is not. */
+export const incompleteNote: NoteOf = (keyspace) =>
+  `${keyspace} had only a part of the keys that were being restored`;
+
+export const damageNote: NoteOf = (keyspace) => `${keyspace} had keys that were closed as damaged`;
+
+/** What was found out after a backup was stored. Each is an empty file `ID.MARK` beside the backups. */
+const MARKS = {
+  failed: "it has failed a test",
+  torn: "it had damaged files when it was last verified",
+} as const;
+export type Mark = keyof typeof MARKS;
+export const ALL_MARKS = Object.keys(MARKS) as readonly Mark[];
+
+/** A cut or a manifest. */
+interface Noted {
+  readonly keyspaces: readonly { readonly spec: Spec }[];
+  readonly notes: readonly string[];
+}
+
+/** The notes of these kinds that concern its keyspaces. */
+export const notesAmong = ({ keyspaces, notes }: Noted, kinds: readonly NoteOf[]): string[] =>
+  keyspaces
+    .flatMap(({ spec }) => kinds.map((noteOf) => noteOf(spec.name)))
+    .filter((note) => notes.includes(note));
+
+export const flawsOf = (manifest: Manifest, marks: readonly Mark[]): string[] => [
+  ...notesAmong(manifest, [incompleteNote, damageNote]),
+  ...marks.map((mark) => MARKS[mark]),
+];
