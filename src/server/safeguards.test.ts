@@ -1,5 +1,7 @@
 /** One cluster stays one, and its peer port lets nobody past the login. */
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -73,6 +75,24 @@ test("the first user closes a peer port without TLS", async () => {
   await reasonOf(stranger).toContain("with users and without TLS admits no node");
   expect(founder.node.status().nodes).toHaveLength(1);
   expect(statSync(join(folder, "n1/peer.key")).mode & (HAS_FILE_MODES ? 0o077 : 0)).toBe(0);
+});
+
+test("the first user ends the peer connections that were opened without the secret", async () => {
+  const [low, high] = ports.slice(0, 2).toSorted((a, b) => a - b) as [number, number];
+  const machine = optionsOf(1, { processes: 2, peerPort: low, processPortStride: high - low });
+  const ends: Promise<unknown>[] = [];
+  const onDialed = (message: unknown): void => {
+    const { socket } = message as { socket: Socket };
+    ends.push(new Promise((done) => socket.once("close", done)));
+  };
+  subscribe("net.client.socket", onDialed);
+  const processes = await Promise.all(planProcesses(machine).processes.map(launch));
+  await Promise.all(processes.map(ready));
+  unsubscribe("net.client.socket", onDialed);
+  expect(await addUser(processes[0]!)).toMatchObject({ ok: true });
+  expect(ends).not.toEqual([]);
+  await Promise.all(ends);
+  await expect.poll(() => processes.flatMap(({ node }) => node.nodes()).every(({ up }) => up)).toBe(true);
 });
 
 test("several nodes without TLS get no user, and do not start or join with one, unless they are insecure", async () => {
