@@ -4,7 +4,7 @@ import { type SequenceContext, TICK_MS } from "./context.ts";
 import type { SequenceCopy } from "./copy.ts";
 import { type Entry, type Message, OPENING, originOf, type Standing } from "./messages.ts";
 import { NO_PARTS } from "./parts.ts";
-import { Window } from "./window.ts";
+import { SendWindow } from "./window.ts";
 
 /** Publishers wait while the subscribers of a node are so far behind. */
 const MAX_LAG_BYTES = 8 << 20;
@@ -18,7 +18,7 @@ const PATIENCE_MS = 1000;
 interface Follower {
   readonly node: NodeId;
   readonly round: number;
-  readonly window: Window;
+  readonly window: SendWindow;
   sent: number;
   /** The commit that it was told. */
   commit: number;
@@ -171,7 +171,7 @@ export class Sequencer {
     const follower: Follower = {
       node,
       round: ++this.#rounds,
-      window: new Window(),
+      window: new SendWindow(),
       sent,
       commit: 0,
       isInDoubt: true,

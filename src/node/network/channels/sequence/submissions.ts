@@ -3,7 +3,7 @@ import type { Failure } from "../../../../core/reply.ts";
 import type { SequenceContext } from "./context.ts";
 import type { Message } from "./messages.ts";
 import { encodeParts, encodePiece, NO_PARTS, type Part, partBytes } from "./parts.ts";
-import { Window } from "./window.ts";
+import { SendWindow } from "./window.ts";
 
 export type Done = (failure: Failure | null) => void;
 
@@ -25,7 +25,7 @@ const MAX_WHOLE_BYTES = 2 * BATCH_BYTES;
 
 export class Submissions {
   readonly lane: number;
-  readonly #window = new Window();
+  readonly #window = new SendWindow();
   /** Of the batches that are not known to be committed. */
   #bytesUnderWay = 0;
   readonly #context: SequenceContext;

@@ -7,7 +7,7 @@ const MAX_BYTES = 1 << 20;
  * It opens step by step, as in TCP. Sent at once, a full window would keep the heartbeats off a slow link for longer
  * than an election timeout.
  */
-export class Window {
+export class SendWindow {
   bytes = MIN_BYTES;
 
   /** `underWay` includes what has just `arrived`. `isLimiting`: more waits to be sent. */
