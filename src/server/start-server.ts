@@ -182,11 +182,15 @@ export async function startServer(
       ? (await import("./tracing/start.ts")).startTracing(options, version, log)
       : null;
     undo.push(async () => tracing?.close());
-    held.release(ports.peer);
+    // The node opens its store before it listens, which may take long enough for another process to get the port.
+    const listen: typeof world.network.listen = (...args) => {
+      held.release(ports.peer);
+      world.network.listen(...args);
+    };
     const usage = watchDiskUsage(directory, log);
     undo.push(async () => usage.stop());
     const node = await startNode(
-      world,
+      { ...world, network: { listen } },
       {
         ...nodeOptions({ ...options, zone }, ports, version, lag, box),
         safeguards: dev === undefined ? machine : undefined,
