@@ -231,9 +231,8 @@ test("a new rate holds back open connections at every endpoint, but no other use
 
 test("a user is restored with the channels and limits of its backup", async () => {
   const fields = { channels: both("x"), limits: { connections: 3 } };
-  const name = await newUser(fields);
-  const saved = usersSchema.parse(server.node.users());
-  await admin({ type: "user-delete", name });
+  const name = `${await newUser(fields)}-restored`;
+  const saved = usersSchema.parse([{ ...server.node.users().at(-1), name }]);
   expect((await http("root", "/v1/restore/users", saved)).status).toBe(200);
   expect(server.node.users().at(-1)).toMatchObject({ name, ...fields });
 });
