@@ -113,11 +113,11 @@ export function serveWebClients(
     socket.resume();
   };
 
+  // Other offers, such as the `h2c` of Java's HTTP client, stay ordinary requests.
+  Object.assign(app.server, { shouldUpgradeCallback: isForUs });
   app.server.on("upgrade", (request, socket, head) => {
-    if (!isForUs(request)) {
-      answerWithoutUpgrade(app, request, socket, head);
-      return;
-    }
+    // Bun reports every offer.
+    if (!isForUs(request)) return void socket.destroy();
     sockets.handleUpgrade(request, socket, head, (opened) => {
       // What is wrong with a connection is told by its close, which follows.
       opened.on("error", (error) => log.debug({ reason: error.message }, "a web page's connection failed"));
@@ -145,27 +145,6 @@ const MAX_REASON = 120;
 
 function isForUs({ headers, url = "" }: IncomingMessage): boolean {
   return headers.upgrade?.toLowerCase() === "websocket" && url.split("?", 1)[0] === WEB_PATH;
-}
-
-/**
- * Answers an upgrade offer for another protocol (Java's HTTP client sends `h2c`) in HTTP/1.1. Because an
- * upgrade listener exists, Node has detached the connection; this hands it back, with the offer removed from
- * the request.
- */
-function answerWithoutUpgrade(
-  { server }: FastifyInstance,
-  { method, url, httpVersion, rawHeaders }: IncomingMessage,
-  socket: Duplex,
-  head: Buffer,
-): void {
-  const lines = [`${method ?? "GET"} ${url ?? "/"} HTTP/${httpVersion}`];
-  for (let at = 0; at < rawHeaders.length; at += 2) {
-    const [name, value] = [rawHeaders[at]!, rawHeaders[at + 1]!];
-    if (name.toLowerCase() !== "upgrade") lines.push(`${name}: ${value}`);
-  }
-  const request = Buffer.from(`${lines.join("\r\n")}\r\n\r\n`, "latin1");
-  server.emit("encrypted" in socket ? "secureConnection" : "connection", socket);
-  socket.unshift(Buffer.concat([request, head]));
 }
 
 class FrameSocket implements ClientStream {

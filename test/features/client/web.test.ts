@@ -132,6 +132,12 @@ test("an upgrade to another protocol than WebSocket is answered in HTTP/1.1", as
   // The connection stays usable, and WebSockets are to be had at one place.
   expect(await ask("/health/live", "h2c")).toBe("HTTP/1.1 200 OK");
   expect(await ask("/v1/nowhere", "websocket")).toBe("HTTP/1.1 404 Not Found");
+  const body = "x".repeat(300_000);
+  socket.write(
+    `POST /v1/nowhere HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Type: application/json\r\nContent-Length: ${body.length + 2}\r\n\r\n"${body}"`,
+  );
+  expect(String(await once(socket, "data"))).toMatch(/^HTTP\/1.1 404/);
+  expect(await ask("/health/live", "h2c")).toBe("HTTP/1.1 200 OK");
   socket.destroy();
 });
 

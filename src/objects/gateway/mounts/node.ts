@@ -7,7 +7,6 @@ import type { Duplex } from "node:stream";
 import { WebSocketServer } from "ws";
 import type { PageConnections } from "../connections.ts";
 import type { Handshake, PageSocket } from "../socket.ts";
-import { declineUpgrade, restoreOffer } from "./declined-upgrade.ts";
 import { examine, statusOf } from "./http.ts";
 import { CLOSE_GRACE_MS, NodeWebSocket } from "./node-web-socket.ts";
 
@@ -18,7 +17,10 @@ interface Mount {
 
 const ACCEPTED_SOCKETS = "net.server.socket";
 
-type Server = EventEmitter & { address?(): unknown };
+type Server = EventEmitter & {
+  address?(): unknown;
+  shouldUpgradeCallback?: (request: IncomingMessage) => boolean;
+};
 
 const mountsByServer = new WeakMap<Server, Mount[]>();
 
@@ -65,27 +67,35 @@ function intercept(server: Server, mounts: Mount[]): Mount[] {
   // Node reports upgrades only while they have a listener. Hono refuses unknown ones only while it has the only one.
   server.listenerCount = (event, ...rest) =>
     listenerCount(event, ...rest) || (event === "upgrade" && mounts.length > 0 ? 1 : 0);
+  const mountOf = ({ url }: IncomingMessage): Mount | undefined => {
+    const path = url?.split("?", 1)[0];
+    return mounts.findLast(({ connections }) => connections.core.settings.path === path);
+  };
+  const shouldUpgrade = server.shouldUpgradeCallback?.bind(server);
+  // An offer that nobody takes stays an ordinary request, which clients that offer HTTP/2 rely on.
+  server.shouldUpgradeCallback = (request) =>
+    mountOf(request) === undefined
+      ? listenerCount("upgrade") > 0 && shouldUpgrade?.(request) !== false
+      : isWebSocket(request);
   server.emit = (event: string | symbol, ...args: unknown[]): boolean => {
     if (event !== "request" && event !== "upgrade") return emit(event, ...args);
     const request = args[0] as IncomingMessage;
-    const path = request.url?.split("?", 1)[0];
-    const found = mounts.findLast(({ connections }) => connections.core.settings.path === path);
+    const found = mountOf(request);
     if (event === "request") {
-      restoreOffer(request);
       if (found === undefined) return emit(event, ...args);
       void answer(found.connections, request, args[1] as ServerResponse);
       return true;
     }
     const [socket, head] = [args[1] as Duplex, args[2] as Buffer];
-    if (found !== undefined && request.headers.upgrade?.toLowerCase() === "websocket")
-      upgrade(found, request, socket, head);
-    else if (found !== undefined || !emit(event, ...args)) {
-      if (!declineUpgrade(server, request, socket, head)) refuseUpgrade(socket, 404);
-    }
+    if (found !== undefined && isWebSocket(request)) upgrade(found, request, socket, head);
+    // Bun reports every offer.
+    else if (found !== undefined || !emit(event, ...args)) refuseUpgrade(socket, 404);
     return true;
   };
   return mounts;
 }
+
+const isWebSocket = ({ headers }: IncomingMessage): boolean => headers.upgrade?.toLowerCase() === "websocket";
 
 function refuseUpgrade(socket: Duplex, status: number): void {
   const destroy = (): void => void socket.destroy();
