@@ -48,7 +48,11 @@ beforeAll(async () => {
     await batch.write({ sync: true });
   }
   await db.compactRange(name(0), name(1500));
-  for (let i = 0; i < 40; i++) await db.put(name(i), valueOf(i).repeat(20), { sync: true });
+  const put = (i: number): Promise<void> => db.put(name(i), valueOf(i).repeat(20), { sync: true });
+  for (let i = 0; i < 26; i++) await put(i);
+  // A flush in the background would change the files while they are copied. This waits for it, and the rest fits the buffer.
+  await db.compactRange("none", "none");
+  for (let i = 26; i < 40; i++) await put(i);
   await cp(join(whole, "state"), join(whole, "killed"), { recursive: true });
   await db.close();
 });
