@@ -11,7 +11,7 @@ import {
 } from "../api/index.ts";
 import { Button, type ButtonProps } from "./controls.tsx";
 import { formatDuration } from "./format.ts";
-import { confirm, Declined, notify, type Question } from "./overlays.tsx";
+import { confirm, Declined, dismissError, notify, type Question } from "./overlays.tsx";
 import { type Send, sender } from "./sender.ts";
 
 /** Whether writes are allowed, after asking the visitor if they were not. */
@@ -70,7 +70,9 @@ export function useAction(need: Need): Action {
       setPending(true);
       // Also after an error: it may be indefinite, or mean that the page is out of date.
       await work(send).finally(() => void queryClient.invalidateQueries());
-      if (steps.done !== undefined) notify(steps.done);
+      // The warning of an earlier attempt would invite another.
+      if (steps.done === undefined) dismissError();
+      else notify(steps.done);
       return true;
     } catch (error) {
       if (!(error instanceof Declined)) notify(error as Error);

@@ -113,7 +113,7 @@ export async function agree(question: Question): Promise<void> {
   if (!(await confirm(question))) throw new Declined();
 }
 
-/** An error belongs to the page on which it occurred. */
+/** An error stays until the page changes or an action succeeds. */
 export function dismissError(): void {
   if (shown.toast?.message instanceof Error) show({ toast: null });
 }

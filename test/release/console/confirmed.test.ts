@@ -137,6 +137,7 @@ test("a deletion that is continued after a lost reply or a failure spares the ke
   await redis("SET user:3 new");
   await press("Continue deleting");
   await see(/^3 keys deleted/);
+  expect(await page.getByText("may or may not").count()).toBe(0);
   expect(await redis("MGET user:1 user:2 user:3")).toEqual(["new", null, "new"]);
 });
 
