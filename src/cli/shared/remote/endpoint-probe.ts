@@ -12,8 +12,8 @@ import { type Remote, remote } from "./login.ts";
 export type ListenerKind = "resp" | "http" | "encrypted" | "plain" | "unknown";
 
 const PROBE_TIMEOUT_MS = 3_000;
-/** A request to an HTTP port; to a RESP port it is GET with too many arguments, which does nothing. */
-const PROBE = "GET / HTTP/1.0\r\n\r\n";
+/** An HTTP port answers 400. A proper request would make a RESP port log a warning. */
+const PROBE = "PING\r\n\r\n";
 
 /** Encrypted where the command line says so; then `secureConnect` tells that it is open. */
 export function openSocket({ host, port }: Address, { ca, encrypted, identity }: Remote = remote()): Socket {

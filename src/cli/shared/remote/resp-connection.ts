@@ -48,6 +48,12 @@ export async function openConnection(
       ? await connection.greet(["PING"], Math.min(replyTimeoutMs, GREETING_TIMEOUT_MS))
       : await connection.greet(["AUTH", login.user, login.password], replyTimeoutMs);
   if (login === null || !(reply instanceof Failure)) return connection;
+  // A cluster without users ignores a login, as over HTTP, so that a script that restores them can always pass one.
+  if (
+    reply.message.startsWith("WRONGPASS") &&
+    !((await connection.greet(["PING"], replyTimeoutMs)) instanceof Failure)
+  )
+    return connection;
   connection.close();
   if (isStarting(reply)) throw new NotReady(reply.message.replace(/^\w+ /, ""));
   throw errorOfReply(reply.message, `${formatAddress(address)} does not let ${login.user} in: `);
