@@ -10,7 +10,9 @@ import type * as Start from "./start.ts";
 // Checked before the bundle loads, which may fail on an older version. Bun names a version of Node.js too.
 if (Number.parseInt(process.versions.node, 10) < 26 && process.versions["bun"] === undefined) {
   console.error(`error: Kvorum needs Node.js 26 or later, and this is ${process.versions.node}`);
-  console.error("       Install it from https://nodejs.org, and run the command again.");
+  console.error(
+    "       Install it from https://nodejs.org, and start Kvorum with it. A running node needs a restart by hand.",
+  );
   process.exit(1);
 }
 

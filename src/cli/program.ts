@@ -13,8 +13,8 @@ import { upgradeStepOf } from "./shared/removed-flags.ts";
 import { printable } from "./shared/text/printable.ts";
 import { createStyle, wantsColour } from "./shared/text/style.ts";
 
-/** A reader that leaves early, as `head` does, ends a command. These would then seem to have done all their work. */
-const WORK_BETWEEN_LINES = ["keyspace", "lost", "node", "range", "shell", "user", "verify"];
+/** These may print without end, so they stop when their reader leaves early, as `head` does. All others finish their work. */
+const END_WITH_READER = ["bench", "dev", "exec", "playground", "proxy", "scan", "serve", "sim"];
 
 /** Runs one command line (without the program name) and returns the exit code. Never throws. */
 export async function runCli(args: readonly string[], context: CliContext): Promise<number> {
@@ -24,7 +24,7 @@ export async function runCli(args: readonly string[], context: CliContext): Prom
     program.hook("preAction", async (_program, action) => {
       checkFlags(args, action);
       readPaths(action);
-      if (WORK_BETWEEN_LINES.includes(wanted!)) context.stdout.mustBeRead?.();
+      if (END_WITH_READER.includes(wanted!)) context.stdout.endsWithReader?.();
       await resolveRemote(action, context);
       await refuseTwoClusters(action, context.env);
     });

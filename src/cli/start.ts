@@ -53,16 +53,19 @@ export async function start(main: string): Promise<void> {
 type Stream = NodeJS.WriteStream & { readonly fd: number };
 
 function standardOutput(stream: Stream, stderr: Output): Output {
-  let mustBeRead = false;
+  let whenUnread: "go on" | "end" | "fail" = "go on";
   const output = outputOf(stream, (error) => {
-    // As in `kvorum status | head`: the reader has seen enough, which is not an error.
-    if (error.code === "EPIPE" && !mustBeRead) process.exit();
+    if (error.code === "EPIPE" && whenUnread === "go on") return;
+    if (error.code === "EPIPE" && whenUnread === "end") process.exit();
     stderr.write(`error: the output is incomplete (${error.message})\n`);
     process.exit(EXIT.failed);
   });
   return Object.assign(output, {
-    mustBeRead: () => void (mustBeRead = true),
-    makePrivate: () => makePrivate(stream.fd),
+    endsWithReader: () => void (whenUnread = "end"),
+    holdsData() {
+      whenUnread = "fail";
+      makePrivate(stream.fd);
+    },
   });
 }
 

@@ -1,12 +1,13 @@
 /** What Kvorum does to the process that it runs in: its output, and the host of an embedded node. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, readFileSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { TestCluster, type TestNode } from "./cluster.testkit.ts";
 import { MAIN } from "../runner/bundle.ts";
 import { ROOT } from "../runner/imports.ts";
 
@@ -47,6 +48,36 @@ test.each([
     expect(await Promise.all([text(other), once(child, "exit")])).toEqual(["", [code, null]]);
   },
 );
+
+describe("beside a node without users,", () => {
+  let node: TestNode;
+  let cluster: TestCluster;
+  const run = (line: string) => shell(line.replace("URL", `--url kvorum://127.0.0.1:${node.ports.resp}`));
+  beforeAll(async () => {
+    cluster = await TestCluster.create(1, { shards: 1 });
+    cluster.start();
+    await cluster.untilReady();
+    node = cluster.nodes[0]!;
+  });
+  afterAll(() => cluster.end());
+
+  test("a command finishes its work after its reader has left", () => {
+    expect(run("(yes 'incr left' | head -200 | kvorum shell URL; echo $? >&2) | true").stderr).toBe("0\n");
+    expect(run("kvorum get URL left").stdout).toContain("200");
+  });
+
+  test("an export to standard output is private, and fails unless it is read", () => {
+    expect(run("umask 022; kvorum export - URL > all.jsonl").status).toBe(0);
+    expect(statSync(join(cwd, "all.jsonl")).mode & 0o777).toBe(0o600);
+    expect(run("(kvorum export - URL; echo $? >&2) | true").stderr).toMatch(/incomplete.*\n1\n$/);
+  });
+
+  test("a login is ignored, and the search for the HTTP port leaves no warning", () => {
+    const line = "KVORUM_USER=ada KVORUM_PASSWORD=password kvorum keyspace list URL";
+    expect(run(line)).toMatchObject({ status: 0, stderr: "" });
+    expect(readFileSync(`${node.directory}.log`, "utf8")).not.toContain("disconnected a client");
+  });
+});
 
 test("createNode sets no flag of V8, and after close its host is as before", () => {
   const script = `

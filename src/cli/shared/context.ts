@@ -11,10 +11,10 @@ export interface Output {
   write(text: string | Uint8Array): void;
   /** Resolves when a slow reader has taken what was written. */
   drained?(): Promise<void>;
-  /** From now on a reader that leaves early is a failure. */
-  mustBeRead?(): void;
-  /** If it is a file, only its owner may read it from now on. */
-  makePrivate?(): void;
+  /** The command ends once its reader has left. By default it goes on, so that its exit code tells the outcome. */
+  endsWithReader?(): void;
+  /** What follows is a copy of data: it has to be read whole, and if it goes to a file, only its owner may read that. */
+  holdsData?(): void;
   readonly isTTY: boolean;
   readonly columns: number;
   readonly rows: number;

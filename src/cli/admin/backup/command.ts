@@ -225,8 +225,7 @@ async function toStream(flags: Flags, context: CliContext, session: Session): Pr
       "`kvorum backup verify FILE --test` tests a stream.",
     );
   if (stdout.isTTY) throw usage("standard output is a terminal", "Redirect it to a file or a program.");
-  stdout.mustBeRead?.();
-  stdout.makePrivate?.();
+  stdout.holdsData?.();
   const write = async (data: Uint8Array): Promise<void> => {
     stdout.write(data);
     await stdout.drained?.();

@@ -112,6 +112,7 @@ function show(view: ClusterView, flags: StatusFlags, context: CliContext): void 
 }
 
 async function watch(urls: readonly string[], flags: StatusFlags, context: CliContext): Promise<void> {
+  context.stdout.endsWithReader?.();
   const interval = flags.watch === true ? 1000 : durationOf("--watch", flags.watch, 100)!;
   let stop: () => void = () => undefined;
   const stopped = new Promise<"stopped">((resolve) => (stop = () => resolve("stopped")));
