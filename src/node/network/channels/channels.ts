@@ -39,6 +39,10 @@ const SWEEP_MS = 1000;
 const DISMISS_AFTER_SWEEPS = 6;
 
 const NO_LEADER = { term: 0, leader: null };
+const CUT_OFF = failureReply(
+  "unreachable",
+  "This node is cut off from the others, and takes no subscribers.",
+);
 const NO_IDENTITY = failureReply("unreachable", "This node does not know yet who it is.");
 
 export class Channels implements ChannelsApi {
@@ -49,6 +53,8 @@ export class Channels implements ChannelsApi {
   readonly #fanOut: FanOut;
   readonly #census: Census;
   readonly #counters = { published: 0, delivered: 0, lost: 0, refused: 0, interruptions: 0 };
+  /** Joins at a node that has dismissed its subscribers. They end at the next sweep, so that no client spins. */
+  readonly #heldJoins: { readonly refuse: (failure: Failure) => void; readonly repeat: () => void }[] = [];
   #process: ChannelsProcess | null = null;
   #groups: BroadcastGroups | null = null;
   /** Subscribers may have joined something other than the present sequence. */
@@ -191,9 +197,13 @@ export class Channels implements ChannelsApi {
       );
     if (this.sequence === null) return done(NO_IDENTITY);
     this.#sweeper ??= this.#context.clock.setTimer(SWEEP_MS, () => this.#sweep());
-    if (!this.#usesGroups) return this.sequence.whenJoined(done);
+    const joined = (failure: Failure | null): void => {
+      if (failure !== null || !this.#hasDismissed) done(failure);
+      else this.#heldJoins.push({ refuse: done, repeat: () => this.join(channel, done, count) });
+    };
+    if (!this.#usesGroups) return this.sequence.whenJoined(joined);
     this.#hasStrays = true;
-    this.#groups!.join(channel, done);
+    this.#groups!.join(channel, joined);
   }
 
   subscribe(channel: Uint8Array, listener: ChannelListener): void {
@@ -297,12 +307,16 @@ export class Channels implements ChannelsApi {
     this.#census.close();
     this.sequence?.close();
     this.#groups?.close();
+    for (const { refuse } of this.#heldJoins.splice(0)) refuse(failureReply("closing"));
   }
 
   #sweep(): void {
     this.#sweeper = this.#context.clock.setTimer(SWEEP_MS, () => this.#sweep());
     if (!this.#usesGroups) this.#gatherStrays();
     this.#dismissIfCutOff();
+    for (const { refuse, repeat } of this.#heldJoins.splice(0))
+      if (this.#hasDismissed) refuse(CUT_OFF);
+      else repeat();
   }
 
   /** They subscribe again, which joins the sequence. */
@@ -312,15 +326,15 @@ export class Channels implements ChannelsApi {
     this.#miss(MISSED, 0);
   }
 
-  /**
-   * Subscribers would miss the majority's messages without knowing. Those that come back, through a load balancer
-   * that is slow to notice or for want of another node, are dismissed again at doubling intervals.
-   */
+  get #hasDismissed(): boolean {
+    return this.#cutOffSweeps >= DISMISS_AFTER_SWEEPS;
+  }
+
+  /** Subscribers would miss the majority's messages without knowing. Those that come back are refused. */
   #dismissIfCutOff(): void {
     const isCutOff = this.#process!.isCutOff() || this.sequence!.isAdrift;
     this.#cutOffSweeps = isCutOff ? this.#cutOffSweeps + 1 : 0;
-    const doublings = Math.log2(this.#cutOffSweeps / DISMISS_AFTER_SWEEPS);
-    if (doublings >= 0 && Number.isInteger(doublings)) this.#interrupt(ALL_GUARANTEES);
+    if (this.#cutOffSweeps === DISMISS_AFTER_SWEEPS) this.#interrupt(ALL_GUARANTEES);
   }
 
   /** `kind`: `MISSED`, or the guarantee of a broadcast group. */

@@ -54,7 +54,7 @@ describe.each(["fifo", "causal", "total"] as const)("%s", (guarantee) => {
   });
 });
 
-test("only an isolated node interrupts its subscribers, at growing intervals", () => {
+test("only an isolated node interrupts its subscribers, once", () => {
   const { story, publish } = listening("plain");
   const dismissed: string[] = [];
   for (const { name, node } of story.cluster.hosts)
@@ -63,7 +63,7 @@ test("only an isolated node interrupts its subscribers, at growing intervals", (
   story.pass(9000);
   expect(dismissed).toEqual(["n1"]);
   story.pass(15_000);
-  expect(dismissed).toEqual(["n1", "n1"]);
+  expect(dismissed).toEqual(["n1"]);
   expect(publish("n1", 1)).toBe("published");
 });
 

@@ -391,6 +391,34 @@ test("a minority delivers nothing, fails its publishers, and tells its subscribe
   for (const host of majority) expect(room.at(host)).toEqual([2]);
 });
 
+test.each([12, PEER_VERSION])(
+  "version %i: a node that has dismissed its subscribers takes none until it is back, and refuses slowly",
+  (peerVersion) => {
+    const room = new Room({ peerVersion });
+    const [host] = room.followers;
+    room.isolate(host!);
+    room.until("the dismissal", () => room.at(host!).includes(TOLD));
+    const answers: unknown[] = [];
+    const join = (): void =>
+      host!.node!.channels.join(bytes("*"), (failure) => {
+        if (answers.push(failure?.code ?? "ok") < 100 && failure !== null) join();
+      });
+    join();
+    room.pass(20_500);
+    expect(answers).toEqual(Array.from({ length: 20 }, () => "unreachable"));
+    room.cluster.network.heal();
+    room.until("the subscription", () => answers.includes("ok"));
+  },
+);
+
+test("a removed node takes no subscriber once it has dismissed its own", () => {
+  const room = new Room({ nodes: 4 });
+  const host = room.followers.at(-1)!;
+  room.admin(room.leader.name, { type: "node-remove", node: host.name });
+  room.until("the dismissal", () => room.at(host).includes(TOLD));
+  expect(() => room.listen(host)).toThrow("cut off");
+});
+
 test("a message may be as large as a value", () => {
   const room = new Room();
   const [host] = room.followers;
