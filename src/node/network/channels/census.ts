@@ -140,6 +140,11 @@ export class Census {
     });
   }
 
+  /** Asks if some node has not reported yet, so that a later `askOnce` need not. */
+  askAhead(): void {
+    if (this.#waiting.length === 0) this.askOnce(() => undefined);
+  }
+
   /** The number of subscribers at other nodes that would receive a message in this channel. */
   receivers(channel: string): number {
     let sum = 0;
@@ -166,7 +171,7 @@ export class Census {
   /** See `Channels.listenerCounts`. Includes this node. */
   counts(candidates: () => readonly string[]): ListenerCounts {
     // Nodes that have connected since the last question are counted next time.
-    if (this.#waiting.length === 0) this.askOnce(() => undefined);
+    this.askAhead();
     const { subscriptions } = this.#host;
     const told = [...this.#told.values()];
     const byName = (name: string): number =>

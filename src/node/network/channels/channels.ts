@@ -131,8 +131,11 @@ export class Channels implements ChannelsApi {
   /** Throws `CodecError` on what is malformed. */
   onMessage(from: NodeId, code: number, message: Uint8Array): void {
     if (code === CENSUS) this.#census.onMessage(from, message);
-    else if (code === SEQUENCE) this.sequence?.onMessage(from, decodeMessage(message));
-    else this.#groups?.onMessage(from, code, message);
+    else if (code === SEQUENCE) {
+      // Before messages fill the links. A question that waits behind them is answered too late to be counted.
+      this.#census.askAhead();
+      this.sequence?.onMessage(from, decodeMessage(message));
+    } else this.#groups?.onMessage(from, code, message);
   }
 
   onPeerDown(peer: NodeId): void {

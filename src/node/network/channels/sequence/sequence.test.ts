@@ -84,13 +84,14 @@ class Room extends Story {
     return this.outcomes.get(number)!;
   }
 
-  /** Every link carries so many bytes a millisecond, one frame after the other. */
-  narrowLinks(rate: number): void {
+  /** Every link, or those to one host, carries so many bytes a millisecond, one frame after the other. */
+  narrowLinks(rate: number, only?: SimulatedHost): void {
     const { network, scheduler } = this.cluster;
     const freeAt = new Map<string, number>();
     network.courier = (from, to, frame, arrive) => {
       const link = `${from}>${to}`;
-      const at = Math.max(freeAt.get(link) ?? 0, scheduler.now()) + frame.length / rate;
+      const takes = only === undefined || to === only.name ? frame.length / rate : 0;
+      const at = Math.max(freeAt.get(link) ?? 0, scheduler.now()) + takes;
       freeAt.set(link, at);
       this.largestFrame = Math.max(this.largestFrame, frame.length);
       scheduler.after(at + 1 - scheduler.now(), () => void arrive());
@@ -241,6 +242,18 @@ test.each([
   expect([room.outcomes.get(large), room.terms]).toEqual(["ok", terms]);
   for (const host of room.cluster.hosts) expect(room.at(host)).toEqual([2, 1]);
   expect(room.largestFrame).toBeLessThan(MIB / 4);
+});
+
+test("a node's first message counts the subscribers behind a link that is full", () => {
+  const room = new Room();
+  const { leader, followers } = room;
+  room.narrowLinks(300, followers[0]);
+  const counts: unknown[] = [];
+  for (const [at, { node }] of [followers[1]!, leader].entries()) {
+    node!.channels.publish(bytes("news"), Buffer.alloc(2 * MIB), (count) => counts.push(count));
+    room.until("the answer", () => counts.length > at);
+  }
+  expect(counts).toEqual([3, 3]);
 });
 
 test("the caller of a script waits for as long as its large message progresses", () => {
