@@ -63,6 +63,8 @@ export interface UserSet {
    * Succeeds only while there are no users. Creates the first one without a login, even via an outdated node.
    */
   readonly first?: true;
+  /** Set by a restore: the digest of its backup's users. */
+  readonly restoredFrom?: string;
 }
 
 export interface UserDelete {

@@ -297,6 +297,8 @@ export interface Catalog {
   readonly users: readonly CatalogUser[];
   /** Whether no user has ever been deleted. Absent without users, or if the first is older than `SINCE.deletedUsers`. */
   readonly hasEveryUser?: boolean;
+  /** The digest of the users of the first backup that was restored while `hasEveryUser` held. */
+  readonly usersFrom?: string;
   /** The members of publish/subscribe. */
   readonly channels: ChannelMembership;
   /** Absent until one is set. Read them with `settingAt`. */

@@ -41,7 +41,7 @@ describe("users", () => {
     const { hasEveryUser: _recorded, ...upgraded } = catalog;
     catalog = upgraded;
     apply({ type: "user-set", name: "ada", verifier: VERIFIER, grants: READER });
-    expect([EMPTY_CATALOG, catalog].map(mayHaveDeletedUsers)).toEqual([false, true]);
+    expect([EMPTY_CATALOG, catalog].map((each) => mayHaveDeletedUsers(each))).toEqual([false, true]);
   });
 
   test("are set, changed piece by piece, and deleted", () => {

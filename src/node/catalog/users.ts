@@ -29,6 +29,10 @@ export function setUser(catalog: Catalog, wanted: UserSet): Outcome {
   if (wanted.first === true && users.length > 0) {
     return { code: "exists", message: "There are users already. It was not done. Log in as one of them." };
   }
+  const { restoredFrom } = wanted;
+  const keepsRecord = clusterVersion(catalog) >= SINCE.deletedUsers;
+  if (keepsRecord && restoredFrom !== undefined && mayHaveDeletedUsers(catalog, restoredFrom))
+    return contradiction(`The user "${wanted.name}" may have been deleted, and is not restored.`);
   if (!NAME.test(wanted.name)) {
     return badRequest(
       `"${wanted.name}" is not a user's name: letters, digits, dots, dashes, underscores and @, at most 63, a letter or digit first.`,
@@ -58,10 +62,13 @@ export function setUser(catalog: Catalog, wanted: UserSet): Outcome {
   };
   const next =
     known === undefined ? [...users, user] : users.map((other) => (other === known ? user : other));
-  const beginsRecord = users.length === 0 && clusterVersion(catalog) >= SINCE.deletedUsers;
+  const record = {
+    ...(users.length === 0 && { hasEveryUser: true }),
+    ...(restoredFrom !== undefined && { usersFrom: restoredFrom }),
+  };
   return (
     withoutAdmin(next) ?? {
-      changes: { users: next, ...(beginsRecord && { hasEveryUser: true }) },
+      changes: { users: next, ...(keepsRecord && record) },
       detail: `user ${user.name} may ${describeGrants(grants, channels)}${hasLimits(limits) ? `; at each node ${describeLimits(limits)}` : ""}`,
     }
   );
@@ -74,9 +81,16 @@ export function deleteUser(catalog: Catalog, name: string): Outcome {
   return withoutAdmin(next) ?? { changes, detail: `user ${name} is deleted` };
 }
 
-/** If so, a restore adds no users, since it cannot tell a lost one from a deleted one. The last user always stays. */
-export const mayHaveDeletedUsers = ({ users, hasEveryUser }: Catalog): boolean =>
-  users.length > 0 && hasEveryUser !== true;
+/**
+ * If so, a restore adds no users, since it cannot tell a lost one from a deleted one. The last user always stays.
+ * A cluster that got its users from a backup does not know who was deleted before that, so it trusts only that
+ * backup's users, whose digest is `restoredFrom`.
+ */
+export const mayHaveDeletedUsers = (
+  { users, hasEveryUser, usersFrom }: Catalog,
+  restoredFrom?: string,
+): boolean =>
+  users.length > 0 && (hasEveryUser !== true || (usersFrom !== undefined && usersFrom !== restoredFrom));
 
 /** Such as `read *, write carts, publish news:*`. */
 export function describeGrants(grants: readonly Grant[], channels: readonly ChannelGrant[] = []): string {

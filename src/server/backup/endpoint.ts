@@ -261,10 +261,10 @@ export const historySchema = z.object({
     .nullable()
     .meta({ description: "The time of the cluster's last backup, in any place." }),
   floor: z.int().meta({ description: "Above the command numbers that the keyspace has used." }),
-  onlyUsers: z
-    .array(z.string())
-    .exactOptional()
-    .meta({ description: "The cluster's users, if it may have deleted one. A restore then adds no others." }),
+  onlyUsers: z.array(z.string()).exactOptional().meta({
+    description:
+      "The cluster's users, if others may have been deleted. A restore then adds only those that an earlier one of the same backup has left.",
+  }),
 });
 
 export const diskSchema = z.object({

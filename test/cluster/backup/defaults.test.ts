@@ -58,7 +58,7 @@ async function interrupt({ cli }: Cluster, line: string): Promise<void> {
 test("a second restore of one backup outruns the first one's cluster and its recoveries", async () => {
   const [source, first, second] = await Promise.all([start(), start(), start()]);
   await source.cli("backup backups-twice");
-  await first.cli("restore backups-twice");
+  expect(await first.cli("restore backups-twice")).toContain("take a new backup of this cluster");
   const { lock } = await tokensOf(first);
   await source.cli("backup backups-twice --keep 1");
   await second.cli("restore backups-twice");
@@ -102,6 +102,41 @@ test("a restore adds users until the cluster has deleted one", async () => {
     expect(await cli("restore backups-users --merge", "root")).toMatch(/users left out.*: former /);
     expect(await cli("user list", "root")).not.toContain("former");
   }
+});
+
+test.each([
+  ["no user", false],
+  ["the same administrator", true],
+])("a replacement that began with %s gets no deleted user from an older backup", async (_, hasRoot) => {
+  const [lost, { cli }] = await Promise.all([start(), start()]);
+  const place = `backups-returning-${hasRoot}`;
+  await lost.cli("user add root --admin");
+  await lost.cli("user add bob --admin", "root");
+  const { id } = JSON.parse(await lost.cli(`backup ${place} --json`, "root")) as { id: string };
+  await lost.cli("user delete bob", "root");
+  await lost.cli(`backup ${place}`, "root");
+  if (hasRoot) await cli("user add root --admin");
+  await cli(`restore ${place}`, "root");
+  expect(await cli(`restore ${place} --merge --at ${id}`, "root")).toMatch(/users left out.*: bob /);
+  expect(await cli("user list", "root")).not.toContain("bob");
+});
+
+test("a restore that has added only some of its users adds the others when it is repeated", async () => {
+  const [lost, { cli }] = await Promise.all([start(), start()]);
+  await lost.cli("user add root --admin");
+  await lost.cli("user add ada --admin", "root");
+  await lost.cli("backup backups-resumed", "root");
+  const spy = vi.spyOn(Restores.prototype, "users").mockImplementation(async function (this: Restores, all) {
+    spy.mockRestore();
+    // The list is whole for its digest, but only its first user is found to be missing.
+    await this.users(Object.assign([...all], { filter: () => all.slice(0, 1) }));
+    throw new BackupError("killed", "");
+  });
+  onTestFinished(() => spy.mockRestore());
+  await expect(cli("restore backups-resumed")).rejects.toThrow("incomplete");
+  const output = await cli("restore backups-resumed", "root");
+  expect(output).toContain("users restored: ada");
+  expect(output).not.toContain("left out");
 });
 
 test("a rollback of a keyspace forgets the idempotency keys of the writes that it undoes", async () => {
@@ -152,6 +187,36 @@ test.each([
   damage.mockRestore();
   await cli(`backup ${place} --test --keep 1`);
   expect(readdirSync(join(root, place)).filter((name) => name.endsWith(".failed"))).toEqual([]);
+});
+
+test("after a failed test, backups are tested unasked until one passes", async () => {
+  const { cli } = await start();
+  const { id } = JSON.parse(await cli("backup backups-doubted --json")) as { id: string };
+  const damage = findDamage();
+  for (const flags of [" --test", "", ""])
+    await expect(cli(`backup backups-doubted --keep 1${flags}`)).rejects.toThrow("holds 1 damaged key");
+  damage.mockRejectedValue(new BackupError("no room for the test", ""));
+  await expect(cli("backup backups-doubted")).rejects.toThrow("no room");
+  damage.mockRestore();
+  expect(await cli("backup prune backups-doubted --keep 1")).toContain("removed 0 backups");
+  expect(await cli("backup backups-doubted --keep 2")).toContain("all equal");
+  const output = await cli("backup backups-doubted --keep 2");
+  expect(output).toContain(`removed ${id}`);
+  expect(output).not.toContain("test restore");
+});
+
+test("a backup that is not whole is not the cluster's last backup", async () => {
+  const [source, target] = await Promise.all([start(), start()]);
+  await source.send("set a 1");
+  await source.cli("backup backups-status");
+  await interrupt(target, "restore backups-status");
+  const finished = vi.spyOn(Backups.prototype, "finished");
+  onTestFinished(() => finished.mockRestore());
+  await target.cli("backup backups-status-half --test");
+  expect(finished).not.toHaveBeenCalled();
+  await target.cli("restore backups-status");
+  await target.cli("backup backups-status-half");
+  expect(finished).toHaveBeenCalledOnce();
 });
 
 /** Each adds a backup to the place, and lets a command find out that it is not whole. */

@@ -13,7 +13,7 @@ import { withRetries } from "../../../server/backup/attempts.ts";
 import type { BackupEndpoint, Cut, ReportEndpoint } from "../../../server/backup/endpoint.ts";
 import { BackupError, TestFailed } from "../../../server/backup/errors.ts";
 import { withPoint } from "../../../server/backup/point.ts";
-import { damageNote, type Mark, notesAmong } from "../../../server/backup/repository/flaws.ts";
+import { damageNote, flawsOf, type Mark, notesAmong } from "../../../server/backup/repository/flaws.ts";
 import { chunksOf, type Manifest, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Pin } from "../../../server/backup/repository/pins.ts";
 import type { Repository, Sink } from "../../../server/backup/repository/repository.ts";
@@ -172,14 +172,19 @@ function checkUndamaged(manifest: Manifest): void {
   );
 }
 
-/** The backup is sound whether or not the cluster learns of it, so a failure is only a note. */
+/** Tells the cluster of a whole backup. That is sound whether or not the cluster learns of it, so a failure is only a note. */
 async function record(
   endpoint: ReportEndpoint,
-  { time }: Manifest,
+  manifest: Manifest,
   flags: Flags,
   interval: number | null,
   session: Session,
 ): Promise<void> {
+  if (flawsOf(manifest, []).length > 0)
+    return session.warn(
+      "note: this backup is not whole, and counts neither as the last one nor towards --keep",
+    );
+  const { time } = manifest;
   const { keyspace: keyspaces = [], test: tested = false, follow: follows = false } = flags;
   const backup: FinishedBackup = { keyspaces, time, tested, follows, interval };
   await withRetries(session, () => endpoint.finished(backup)).catch((error: unknown) => {
@@ -280,18 +285,21 @@ function toRepository(
   let startedAt = 0;
   const finishAt = async (endpoint: ReportEndpoint, manifest: Manifest): Promise<void> => {
     checkUndamaged(manifest);
+    const isDoubted = (await repository.doubted()).has(manifest.id);
+    if (isDoubted)
+      session.warn("note: an earlier backup has failed a test, so each is tested until one passes");
+    const test = isDoubted || flags.test;
     try {
-      if (flags.test === true) session.say(await testRestore(repository, manifest, session), aside);
+      if (test === true) session.say(await testRestore(repository, manifest, session), aside);
     } catch (error) {
       if (error instanceof TestFailed) await repository.setMark(manifest.id, "failed", true);
       throw error;
     }
+    if (isDoubted) await repository.recordPassedTest(manifest.id);
     // Backups that take longer than their period follow each other, and are not overdue.
     const interval = Math.ceil(Math.max(period, performance.now() - startedAt));
-    await record(endpoint, manifest, flags, repeats ? interval : null, session);
+    await record(endpoint, manifest, { ...flags, ...(test && { test }) }, repeats ? interval : null, session);
     if (keep === null) return;
-    if ((await repository.flaws(manifest)).length > 0)
-      session.warn("note: this backup is not whole, and does not count towards --keep");
     // A backup that comes early must not displace those that cover the time before it.
     const since = flags.follow === true ? manifest.time - keep * period : Infinity;
     for (const id of await repository.prune(keep, since, notePinned(session)))
@@ -453,7 +461,7 @@ async function testPoint(
   try {
     session.say(await withPoint(repository, point, session, (...backup) => testRestore(...backup, session)));
     // A later moment may lack the key by which the backup has failed.
-    if (point.time === manifest.time) await setMark(repository, manifest.id, pin, "failed", false);
+    if (point.time === manifest.time && pin.isHeld) await repository.recordPassedTest(manifest.id);
     return manifest;
   } catch (error) {
     if (error instanceof TestFailed) await setMark(repository, manifest.id, pin, "failed", true);
@@ -468,4 +476,6 @@ async function prune(directory: string, flags: Flags, context: CliContext, sessi
   const repository = await existingRepository(directory, keyOf(flags, context), context, session);
   const removed = await repository.exclusively(() => repository.prune(keep, Infinity, notePinned(session)));
   session.say(`removed ${plural(removed.length, "backup")}`);
+  if ((await repository.doubted()).size > 0)
+    session.warn("note: from a failed test until one passes, backups do not count towards --keep");
 }

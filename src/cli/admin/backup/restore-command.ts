@@ -269,13 +269,13 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           if (canRecord && restore.damagedKeys.size > 0) await repository.setMark(backup.id, "failed", true);
           const { onlyUsers } = history;
           const leftOut = manifest.users.flatMap(({ name }) =>
-            onlyUsers?.includes(name) === false ? name : [],
+            onlyUsers?.includes(name) === false && !result.users.includes(name) ? name : [],
           );
           if (plan.users && leftOut.length > 0)
             result.notes.push(
-              `users left out, since they may have been deleted here: ${leftOut.join(", ")} (kvorum user add)`,
+              `users left out, since they may have been deleted: ${leftOut.join(", ")} (kvorum user add)`,
             );
-          if (!isSource && (lastBackup > 0 || !canRecord))
+          if (!isSource)
             result.notes.push(
               "take a new backup of this cluster, to record how far its fencing tokens have skipped",
             );

@@ -46,7 +46,7 @@ import {
 } from "../endpoint.ts";
 import { BackupError, Interruption, RestoreStopped } from "../errors.ts";
 import { checkKeyLength } from "../replacing.ts";
-import { type Spec, specSchema, type Users } from "../repository/manifest.ts";
+import { sha256, type Spec, specSchema, type Users } from "../repository/manifest.ts";
 import { isOfDeletedObject, servedObjectOf } from "../schedules.ts";
 import { keyPrefixOf } from "../selection.ts";
 import { ClearingPass, converge, forgetWritesSince } from "./clearing.ts";
@@ -409,13 +409,18 @@ export class Restores implements RestoreEndpoint {
 
   async users(users: Users): Promise<string[]> {
     await currentKeyspaces(this.#node);
-    if (mayHaveDeletedUsers(accessOf(this.#node).catalog)) return [];
+    const { catalog } = accessOf(this.#node);
+    const restoredFrom = sha256(JSON.stringify(users));
+    if (users.length === 0 || mayHaveDeletedUsers(catalog, restoredFrom)) return [];
     const known = new Set(this.#node.users().map(({ name }) => name));
     // A cluster accepts no other user until it has an administrator.
     const missing = users
       .filter(({ name }) => !known.has(name))
       .sort((a, b) => Number(isAdministrator(b)) - Number(isAdministrator(a)));
-    for (const user of missing) await this.#administer({ type: "user-set", ...user });
+    for (const user of missing) await this.#administer({ type: "user-set", ...user, restoredFrom });
+    // An older backup may have deleted users even if this one adds none. This changes nothing but the record.
+    if (missing.length === 0 && catalog.usersFrom === undefined)
+      await this.#administer({ type: "user-set", name: users[0]!.name, restoredFrom });
     return missing.map(({ name }) => name);
   }
 

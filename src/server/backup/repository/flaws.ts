@@ -19,6 +19,8 @@ export const damageNote: NoteOf = (keyspace) => `${keyspace} had keys that were 
 const MARKS = {
   failed: "it has failed a test",
   torn: "it had damaged files when it was last verified",
+  /** No flaw: it ends the doubt that an earlier backup's failed test has raised. */
+  passed: null,
 } as const;
 export type Mark = keyof typeof MARKS;
 export const ALL_MARKS = Object.keys(MARKS) as readonly Mark[];
@@ -37,5 +39,23 @@ export const notesAmong = ({ keyspaces, notes }: Noted, kinds: readonly NoteOf[]
 
 export const flawsOf = (manifest: Manifest, marks: readonly Mark[]): string[] => [
   ...notesAmong(manifest, [incompleteNote, damageNote]),
-  ...marks.map((mark) => MARKS[mark]),
+  ...marks.flatMap((mark) => MARKS[mark] ?? []),
 ];
+
+/** One cluster and set of keyspaces. */
+export const seriesOf = ({ cluster, whole, keyspaces }: Manifest): string =>
+  [cluster, ...(whole ? [] : keyspaces.map(({ spec }) => spec.name).sort())].join(" ");
+
+/**
+ * Damage stays in a cluster until it is repaired. So once a backup has failed a test, the later ones of its series
+ * are in doubt until one passes. Returns a function that tells so, and must get the backups from the oldest on.
+ */
+export function trackDoubt(): (manifest: Manifest, marks: readonly Mark[]) => boolean {
+  const failing = new Set<string>();
+  return (manifest, marks) => {
+    const series = seriesOf(manifest);
+    if (marks.includes("failed")) failing.add(series);
+    else if (marks.includes("passed")) failing.delete(series);
+    return failing.has(series);
+  };
+}

@@ -15,7 +15,7 @@ import { fileOfPiece } from "../storage/growing-file.ts";
 import type { Storage } from "../storage/storage.ts";
 import { ChangeLog, ChangeLogWriter } from "./change-log.ts";
 import type { BackupKey } from "./encryption.ts";
-import { ALL_MARKS, flawsOf, type Mark } from "./flaws.ts";
+import { ALL_MARKS, flawsOf, type Mark, seriesOf, trackDoubt } from "./flaws.ts";
 import {
   chunksOf,
   type Count,
@@ -57,6 +57,8 @@ const CHANGES_FILE = /^changes\/(\d{8}T\d{9}Z-\w+)\.(?:log|outlines|copy-\d+)$/;
 
 const manifestFile = (id: string): string => `manifests/${id}.json`;
 const markFile = (id: string, mark: Mark): string => `${id}.${mark}`;
+const marksAmong = (files: ReadonlySet<string>, id: string): Mark[] =>
+  ALL_MARKS.filter((mark) => files.has(markFile(id, mark)));
 const changesFile = (id: string, file: string): string => `changes/${id}.${file}`;
 
 export class Repository implements Sink {
@@ -325,8 +327,27 @@ export class Repository implements Sink {
   }
 
   async #marks(id: string): Promise<Mark[]> {
-    const names = (await this.storage.entries(`${id}.`, /./)).map(({ name }) => name);
-    return ALL_MARKS.filter((mark) => names.includes(markFile(id, mark)));
+    return marksAmong(await this.#files(`${id}.`), id);
+  }
+
+  async #files(prefix = ""): Promise<Set<string>> {
+    return new Set((await this.storage.entries(prefix, /./)).map(({ name }) => name));
+  }
+
+  /** The backups that have failed a test, or follow one that has with no passed test since. */
+  async doubted(): Promise<Set<string>> {
+    const files = await this.#files();
+    const doubted = new Set<string>();
+    if (![...files].some((name) => name.endsWith(markFile("", "failed")))) return doubted;
+    const isDoubted = trackDoubt();
+    for (const id of [...(await this.idsByCluster()).values()].flat())
+      if (isDoubted(await this.manifest(id), marksAmong(files, id))) doubted.add(id);
+    return doubted;
+  }
+
+  async recordPassedTest(id: string): Promise<void> {
+    await this.setMark(id, "failed", false);
+    if ((await this.doubted()).has(id)) await this.setMark(id, "passed", true);
   }
 
   /** Why the backup, or a moment or selection of it, is known not to be whole. */
@@ -335,8 +356,8 @@ export class Repository implements Sink {
   }
 
   /**
-   * Removes old backups and returns their ids. The newest without flaws are kept per series (one cluster and set of
-   * keyspaces), so that backups of an empty replacement do not displace those of the lost cluster. Also keeps
+   * Removes old backups and returns their ids. The newest without flaws or doubt are kept per series,
+   * so that backups of an empty replacement do not displace those of the lost cluster. Also keeps
    * everything needed to restore to a time from `since` on, and pinned backups, which are reported to
    * `onPinned`. Removes nothing if a manifest is unreadable.
    */
@@ -352,17 +373,17 @@ export class Repository implements Sink {
       needed.add(manifest.id);
       for (const hash of chunksOf(manifest)) needed.add(this.#chunkFile(hash));
     };
-    const files = new Set((await this.storage.entries("", /./)).map(({ name }) => name));
-    const marksOf = (id: string): Mark[] => ALL_MARKS.filter((mark) => files.has(markFile(id, mark)));
+    const files = await this.#files();
+    const marksOf = (id: string): Mark[] => marksAmong(files, id);
+    const doubted = await this.doubted();
     const old: string[] = [];
     for (const id of (await this.idsInSureOrder()).reverse()) {
       const manifest = await this.manifest(id);
-      const names = manifest.whole ? [] : manifest.keyspaces.map(({ spec }) => spec.name).sort();
-      const series = [manifest.cluster, ...names].join(" ");
+      const series = seriesOf(manifest);
       const newer = counts.get(series) ?? 0;
       if (newer >= keep && reach.get(series)! <= since) old.push(id);
       else need(manifest);
-      if (flawsOf(manifest, marksOf(id)).length > 0) continue;
+      if (doubted.has(id) || flawsOf(manifest, marksOf(id)).length > 0) continue;
       counts.set(series, newer + 1);
       reach.set(series, manifest.time);
     }

@@ -301,7 +301,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
   }),
   post("restore/finish", {
     summary:
-      "Add the users that are absent unless one was ever deleted, and then open the keys; answers the users' names",
+      "Add the users that are absent unless they may have been deleted, and then open the keys; answers the users' names",
     input: finishSchema,
     answer: z.array(z.string()),
     async run({ restores, audit, letFinish }, finish) {
@@ -313,7 +313,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
     },
   }),
   post("restore/users", {
-    summary: "Add the users that are absent unless one was ever deleted; answers their names",
+    summary: "Add the users that are absent unless they may have been deleted; answers their names",
     input: usersSchema,
     answer: z.array(z.string()),
     async run({ restores, audit, letFinish }, users) {
