@@ -239,7 +239,7 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     ["import URL/3 --db 4 --kvorum-db 4", "--db names 4"],
     ["import --switch --db 3", "--db"],
     ["import URL --switch", "takes no source"],
-    ["import - --strict", "Leave it out"],
+    ["import - --strict", "Remove it"],
   ])("%s is refused with the step to take", async (line, step) => {
     expect(await stage.fails(line.replace("URL", stage.url), "", 2)).toContain(step);
   });
