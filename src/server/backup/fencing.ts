@@ -9,6 +9,7 @@ import { RECOVERY_LEAP } from "../../core/replication/recovery-leap.ts";
 import { commandAtSerial, firstSerialOf, MAX_COMMAND_NUMBER } from "../../data/types/directory/serials.ts";
 import { BackupError } from "./errors.ts";
 import type { Count } from "./repository/manifest.ts";
+import type { Skip } from "./repository/skips.ts";
 
 /** Leaves years of commands for the restored cluster. */
 const HIGHEST_FLOOR = MAX_COMMAND_NUMBER - 2 ** 44;
@@ -25,9 +26,12 @@ const skipInSource = (ageMs: number): number => RECOVERY_LEAP + 100 * ageMs;
 /** `kvorum recover` does not know where the backups are, so a restore allows for so many since the last count. */
 const RECOVERIES = 10;
 
+/** More than a shard can run. */
+const COMMANDS_PER_MS = 400;
+
 /** Any other cluster must outrun the source's commands, a burst of them, its drills and its recoveries. */
 const skipElsewhere = (ageMs: number): number =>
-  RECOVERIES * RECOVERY_LEAP + 400 * ageMs + Math.min(1000 * ageMs, 2 ** 34);
+  RECOVERIES * RECOVERY_LEAP + COMMANDS_PER_MS * ageMs + Math.min(1000 * ageMs, 2 ** 34);
 
 export interface Fencing {
   /**
@@ -36,7 +40,7 @@ export interface Fencing {
    */
   readonly counts: readonly Count[];
   /** Where earlier restores of these backups have begun. Their clusters have counted on from there. */
-  readonly skips?: readonly Count[];
+  readonly skips?: readonly Skip[];
   /** Of the restored point in time, which may be later than its backup. */
   readonly moment?: Count;
   /** The tokens that the operator has named. */
@@ -58,12 +62,15 @@ export function floorOf(fencing: Fencing): number {
   // A drill must not skip by the age of an old backup: once that is pruned, no later restore would get as far.
   // Nor from a moment, which may include the last drill's skip: a restore of an earlier moment does not see it.
   const all = moment === undefined ? counts : [...counts, moment];
-  const bases = isSource ? counts.toSorted(furthestFirst).slice(0, 1) : [...all, ...skips];
+  const bases: readonly Skip[] = isSource ? counts.toSorted(furthestFirst).slice(0, 1) : [...all, ...skips];
   // The same holds if the later backup is in another place, as with streams.
   const ageOf = (time: number): number => (isSource && lastBackup > time ? 0 : Math.max(now - time, 0));
   const skip = isSource ? skipInSource : skipElsewhere;
+  // If each repetition in one cluster leapt anew, a restore from a copy without the records would begin below it.
+  const beyond = ({ commandNumber, time, isOwn }: Skip): number =>
+    commandNumber + (isOwn === true ? COMMANDS_PER_MS * ageOf(time) : skip(ageOf(time) + MIN_AGE_MS));
   const estimated = bases.reduce(
-    (floor, { commandNumber, time }) => Math.max(floor, commandNumber + skip(ageOf(time) + MIN_AGE_MS)),
+    (floor, base) => Math.max(floor, beyond(base)),
     Math.max(moment?.commandNumber ?? 0, original),
   );
   const named = tokens.map((token) => floorAbove(token, estimated));

@@ -1,6 +1,6 @@
 /** What backups and restores keep safe without being asked: tokens, users, intact backups, and file modes. */
 import { execFile } from "node:child_process";
-import { readdirSync, rmSync, statSync } from "node:fs";
+import { cpSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -65,6 +65,17 @@ test("a second restore of one backup outruns the first one's cluster and its rec
   const [reached, next] = [lock + 2 * RECOVERY_LEAP, await tokensOf(second)];
   expect(next.lock).toBeGreaterThan(reached);
   expect(next.lease).toBeGreaterThan(firstSerialOf(reached));
+});
+
+test("a restore from a fresh copy of the backups outruns a cluster that has repeated its restore", async () => {
+  const [source, first, second] = await Promise.all([start(), start(), start()]);
+  await source.cli("backup backups-copied");
+  cpSync(join(root, "backups-copied"), join(root, "backups-fresh"), { recursive: true });
+  await first.cli("restore backups-copied");
+  await first.cli("restore backups-copied --merge");
+  const { lock } = await tokensOf(first);
+  await second.cli("restore backups-fresh");
+  expect((await tokensOf(second)).lock).toBeGreaterThan(lock);
 });
 
 test("tokens that an operator has named in the source count in later restores", async () => {

@@ -201,7 +201,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           const original = isSource && as !== undefined ? history.floor : 0;
           const fencing = {
             ...known,
-            skips: await recordedSkips(repository.storage),
+            skips: await recordedSkips(repository.storage, target),
             tokens,
             isSource,
             lastBackup,
@@ -257,7 +257,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             );
           // Any later restore outruns the source's own skip, unless the operator has raised it.
           if (canRecord && (!isSource || tokens.length > 0))
-            await recordSkip(repository.storage, { time: fencing.now, commandNumber: floor });
+            await recordSkip(repository.storage, target, { time: fencing.now, commandNumber: floor });
           await restore.close();
           isUnfinished = true;
           const result = await runResumably(restore, repository, point, replace === true);
