@@ -5,7 +5,7 @@ import { obeyParent } from "../io/world/platform/children.ts";
 import { onStopSignal } from "../io/world/platform/signals.ts";
 import { runCli } from "./program.ts";
 import type { CliContext, Output } from "./shared/context.ts";
-import { EXIT } from "./shared/failure.ts";
+import { EXIT, usage } from "./shared/failure.ts";
 import { createStyle, wantsColour } from "./shared/text/style.ts";
 
 function onSignal(handle: (signal: NodeJS.Signals) => void): () => void {
@@ -62,7 +62,10 @@ function standardOutput(stream: Stream, stderr: Output): Output {
   });
   return Object.assign(output, {
     endsWithReader: () => void (whenUnread = "end"),
-    holdsData() {
+    holdsData(form: "file" | "text") {
+      const [out, err] = [fstatSync(stream.fd), fstatSync(process.stderr.fd)];
+      if (form === "file" && out.isFile() && out.dev === err.dev && out.ino === err.ino)
+        throw usage("messages would go into the same file as the data, and spoil it", "Leave out 2>&1.");
       whenUnread = "fail";
       makePrivate(stream.fd);
     },

@@ -69,6 +69,7 @@ describe("beside a node without users,", () => {
   test("an export to standard output is private, and fails unless it is read", () => {
     expect(run("umask 022; kvorum export - URL > all.jsonl").status).toBe(0);
     expect(statSync(join(cwd, "all.jsonl")).mode & 0o777).toBe(0o600);
+    expect(run("kvorum export - URL > all.jsonl 2>&1").status).toBe(2);
     expect(run("(kvorum export - URL; echo $? >&2) | true").stderr).toMatch(/incomplete.*\n1\n$/);
   });
 

@@ -13,8 +13,11 @@ export interface Output {
   drained?(): Promise<void>;
   /** The command ends once its reader has left. By default it goes on, so that its exit code tells the outcome. */
   endsWithReader?(): void;
-  /** What follows is a copy of data: it has to be read whole, and if it goes to a file, only its owner may read that. */
-  holdsData?(): void;
+  /**
+   * What follows is a copy of data: it has to be read whole, and if it goes to a file, only its owner may read that.
+   * Text is for people. A file is for a program, so this throws if messages would get into it.
+   */
+  holdsData?(form: "file" | "text"): void;
   readonly isTTY: boolean;
   readonly columns: number;
   readonly rows: number;

@@ -230,7 +230,7 @@ async function toStream(flags: Flags, context: CliContext, session: Session): Pr
       "`kvorum backup verify FILE --test` tests a stream.",
     );
   if (stdout.isTTY) throw usage("standard output is a terminal", "Redirect it to a file or a program.");
-  stdout.holdsData?.();
+  stdout.holdsData?.("file");
   const write = async (data: Uint8Array): Promise<void> => {
     stdout.write(data);
     await stdout.drained?.();

@@ -48,7 +48,7 @@ export function defineLost(lost: Command, context: CliContext): void {
       "say that what is printed is dealt with: it is not shown again, and stays in the folder lost/done",
     )
     .action(async (flags: LostFlags) => {
-      context.stdout.holdsData?.();
+      context.stdout.holdsData?.("text");
       if (flags.data !== undefined && flags.url !== undefined)
         throw usage("--data and --url exclude each other", "Name a folder or a node.");
       const sources = flags.data === undefined ? await nodesOf(flags, context) : [folder(flags.data)];

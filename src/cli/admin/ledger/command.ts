@@ -204,7 +204,7 @@ async function exportTo(name: string, file: string, flags: Flags, context: CliCo
     }
   }
   if (file === "-") {
-    context.stdout.holdsData?.();
+    context.stdout.holdsData?.("file");
     for await (const piece of text()) {
       context.stdout.write(piece);
       await context.stdout.drained?.();

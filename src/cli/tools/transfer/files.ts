@@ -66,7 +66,7 @@ export async function saveText(
   replace: boolean,
 ): Promise<void> {
   if (file === "-") {
-    stdout.holdsData?.();
+    stdout.holdsData?.("file");
     for await (const some of text) {
       stdout.write(some);
       await stdout.drained?.();
