@@ -78,6 +78,26 @@ test("a restore from a fresh copy of the backups outruns a cluster that has repe
   expect((await tokensOf(second)).lock).toBeGreaterThan(lock);
 });
 
+test("no time chooses between the backups of clusters that ran side by side", async () => {
+  const [production, staging, fresh] = await Promise.all([start(), start(), start()]);
+  await production.send("set a real");
+  await production.cli("backup backups-shared");
+  await staging.cli("restore backups-shared");
+  await staging.send("set a staged");
+  await staging.cli("backup backups-shared");
+  const rollback = "restore backups-shared --keyspace default --replace";
+  const refusal = await production.cli(rollback).catch(String);
+  const [, own] = /--at (\S+) for this cluster's own/.exec(refusal)!;
+  await production.cli(`${rollback} --at ${own}`);
+  expect(await production.send("get a")).toBe("real");
+  await production.cli("backup backups-shared");
+  await production.cli(rollback);
+  await expect(fresh.cli("restore backups-shared")).rejects.toThrow("ran side by side");
+  await expect(fresh.cli("restore backups-shared --keyspace default --as a:b")).rejects.toThrow(
+    "not a keyspace's name",
+  );
+});
+
 test("tokens that an operator has named in the source count in later restores", async () => {
   const [source, target] = await Promise.all([start(), start()]);
   await source.cli("backup backups-named");
@@ -241,12 +261,6 @@ const FLAWS: Record<string, (cluster: Cluster, place: string) => Promise<void>> 
     await cli(`backup ${place}`);
     const damage = findDamage();
     await expect(cli(`backup verify ${place} --test`)).rejects.toThrow("holds 1 damaged key");
-    damage.mockRestore();
-  },
-  async "has shown damage in a restore"({ cli }, place) {
-    await cli(`backup ${place}`);
-    const damage = findDamage();
-    expect(await cli(`restore ${place} --merge`)).toContain("note: the backup holds 1 damaged key");
     damage.mockRestore();
   },
   async "has closed keys"({ cli }, place) {

@@ -141,6 +141,31 @@ export async function endsOfEarlierClusters(
   return ends.sort((a, b) => b - a);
 }
 
+/**
+ * A time cannot choose between clusters that ran side by side, such as production and its copy for staging. Throws if
+ * the backup is not the target's own, and its cluster has such a neighbour in this place.
+ */
+export async function refuseNeighbours(
+  repository: Repository,
+  chosen: Manifest,
+  target: string,
+): Promise<void> {
+  if (chosen.cluster === target) return;
+  const idsOf = await repository.idsByCluster();
+  // Ids begin with their time.
+  const own = (idsOf.get(chosen.cluster) ?? [chosen.id]).toSorted();
+  for (const [cluster, unsorted] of idsOf) {
+    const ids = unsorted.toSorted();
+    const hasEnded = cluster !== target && ids.at(-1)! < own[0]!;
+    if (lineageOf(chosen).includes(cluster) || hasEnded || ids[0]! > own.at(-1)!) continue;
+    throw new CliError(
+      "this place has backups of two clusters that ran side by side, so it is unclear which is meant; nothing was restored",
+      `Add --at ${chosen.id} for cluster ${chosen.cluster}, or --at ${ids.at(-1)!} for ` +
+        `${cluster === target ? "this cluster's own" : `cluster ${cluster}`}. Give each cluster a place of its own.`,
+    );
+  }
+}
+
 /** Chooses anew if the backup is pruned before it is pinned. */
 export async function choosePinned(
   repository: Repository,

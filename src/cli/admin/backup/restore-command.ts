@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import { plural } from "../../../core/text/plural.ts";
 import { formatDuration, parseNumber } from "../../../core/text/quantities.ts";
+import { KEYSPACE_NAME } from "../../../core/text/keyspace-name.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
 import { describeDamage } from "../../../server/backup/damaged-keys.ts";
@@ -18,7 +19,14 @@ import type { PendingWork } from "../../../server/backup/schedules.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
 import { addHelp, selector } from "../../shared/help.ts";
-import { choosePinned, choosePoint, endsOfEarlierClusters, type Point, pointOfRun } from "./choose.ts";
+import {
+  choosePinned,
+  choosePoint,
+  endsOfEarlierClusters,
+  type Point,
+  pointOfRun,
+  refuseNeighbours,
+} from "./choose.ts";
 import { identityOf, KEY_OPTION, type KeyFlag, S3_HELP, withSource } from "./places.ts";
 import { checkedSelection, chosenOf, maySelect, type SelectingFlags, transfersOf } from "./selecting.ts";
 import { type ClusterFlags, failureOf, inSession, type Session, withClusterOptions } from "./session.ts";
@@ -86,6 +94,11 @@ function checked(flags: Flags): Flags {
     throw usage(
       "--replace needs to know what to replace",
       "Name it with --keyspace, --match, --prefix or --object.",
+    );
+  if (flags.as !== undefined && !KEYSPACE_NAME.test(flags.as.toLowerCase()))
+    throw usage(
+      `--as: "${flags.as}" is not a keyspace's name`,
+      "Use a letter, and then up to 62 letters, digits, dots, dashes and underscores.",
     );
   return checkedSelection(flags);
 }
@@ -175,6 +188,8 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           );
 
         const isWhole = (keyspace ?? prefix ?? match ?? as) === undefined;
+        if (at !== backup.id && unfinished === null)
+          await refuseNeighbours(repository, point.manifest, target);
         if (at === undefined && unfinished === null) {
           const ends = await endsOfEarlierClusters(repository, point.manifest, keyspace ?? [], isNeeded);
           if (ends.length > 0) throw ofReplacement(ends, backup.time);
@@ -266,7 +281,6 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             const restored = transfers.map(({ into }) => into.name);
             await recordHeir(repository.storage, target, floor, isWhole && manifest.whole ? null : restored);
           }
-          if (canRecord && restore.damagedKeys.size > 0) await repository.setMark(backup.id, "failed", true);
           const { onlyUsers } = history;
           const leftOut = manifest.users.flatMap(({ name }) =>
             onlyUsers?.includes(name) === false && !result.users.includes(name) ? name : [],
@@ -277,7 +291,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             );
           if (!isSource)
             result.notes.push(
-              "take a new backup of this cluster, to record how far its fencing tokens have skipped",
+              "if it replaces a lost cluster, take a new backup of this cluster, to record how far its fencing tokens have skipped",
             );
           if (
             !replace &&
