@@ -63,7 +63,7 @@ test("a restore into a new cluster has every key type, and fencing tokens stay i
   const target = await start();
   await target.cli(restoring![0]!);
   expect(await target.redis.dbsize()).toBe(0);
-  expect(await target.cli(restoring![1]!)).not.toMatch(/note: (?!take a new backup)/);
+  expect(await target.cli(restoring![1]!)).not.toMatch(/note: (?!if it replaces a lost)/);
   for (const read of [
     ...STORIES.map((story) => story[1]),
     "smembers carts:huge",
@@ -104,7 +104,7 @@ test("a restore into a new cluster has every key type, and fencing tokens stay i
   expect(await target.cli(inUse![1]!)).toContain("1 key restored, 1 already there");
   expect(await target.cli("restore backups --prefix carts:us:")).toContain("1 key restored");
   expect(await target.cli("restore backups --merge")).not.toMatch(
-    /[1-9] keys? restored|note: (?!take a new backup)/,
+    /[1-9] keys? restored|note: (?!if it replaces a lost)/,
   );
   for (const key of changed) expect(await target.redis.get(key)).toBe("newer");
 });

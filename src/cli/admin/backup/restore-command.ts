@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import { plural } from "../../../core/text/plural.ts";
 import { formatDuration, parseNumber } from "../../../core/text/quantities.ts";
+import { isDatabase } from "../../../core/keys/databases.ts";
 import { KEYSPACE_NAME } from "../../../core/text/keyspace-name.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
@@ -95,7 +96,8 @@ function checked(flags: Flags): Flags {
       "--replace needs to know what to replace",
       "Name it with --keyspace, --match, --prefix or --object.",
     );
-  if (flags.as !== undefined && !KEYSPACE_NAME.test(flags.as.toLowerCase()))
+  const name = flags.as?.toLowerCase();
+  if (name !== undefined && !KEYSPACE_NAME.test(name) && !isDatabase(name))
     throw usage(
       `--as: "${flags.as}" is not a keyspace's name`,
       "Use a letter, and then up to 62 letters, digits, dots, dashes and underscores.",
