@@ -266,7 +266,7 @@ test("--replace accepts a restore point of half-replaced keys only by its exact 
   await printed(/^backup /);
   loseOneChunk(() => Promise.reject(new BackupError("killed", "")));
   await expect(cli(`${replace} --prefix a --retry-for 1ms`)).rejects.toThrow("incomplete");
-  const aside = `restore backups-moment --keyspace default --as aside --at ${new Date().toISOString()} --dry-run`;
+  const aside = "restore backups-moment --keyspace default --as aside --dry-run";
   await expect.poll(() => cli(aside).catch(String)).toContain("is not whole");
   signal("SIGTERM");
   await ended;
