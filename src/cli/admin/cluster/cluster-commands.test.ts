@@ -336,7 +336,7 @@ describe("kvorum node", () => {
     const { url, nodes } = await cluster();
     const wrong = fakeProcess();
     expect(await wrong.run("node", "remove", "n9", "--url", url)).toBe(2);
-    expect(wrong.err()).toMatch(/no node named n9[^]*n1, n2, n3/);
+    expect(wrong.err()).toMatch(/no node named n9[^]*n1, n2 and n3/);
     const right = fakeProcess();
     expect(await right.run("node", "remove", "n3", "--no-wait", "--url", url)).toBe(0);
     expect(nodes[0]!.adminRequests).toEqual([{ type: "node-remove", node: "n3" }]);
