@@ -126,8 +126,11 @@ export async function endsOfEarlierClusters(
 ): Promise<number[]> {
   const isInherited = await inheritanceOf(repository.storage, newest);
   const ends: number[] = [];
-  for (const [cluster, ids] of await repository.idsByCluster()) {
-    if (lineageOf(newest).includes(cluster)) continue;
+  const idsOf = await repository.idsByCluster();
+  const began = idsOf.get(newest.cluster)?.toSorted()[0] ?? newest.id;
+  for (const [cluster, ids] of idsOf) {
+    // One that was first backed up later ran beside it.
+    if (lineageOf(newest).includes(cluster) || ids.every((id) => id > began)) continue;
     try {
       const found = await newestWith(repository, ids, keyspaces, Infinity);
       if (found === undefined || found.time >= newest.time) continue;
