@@ -44,6 +44,10 @@ const altering = (
     const waits = !stage.node(3).isRunning;
     const limit = waits && variant !== "protocol" ? " --timeout 1s" : "";
     if (waits && variant === "protocol") cancelMigration(stage, name);
+    // A command whose reply was cut leaves its migration running, and the keyspace cannot be dropped meanwhile.
+    const rests = async (): Promise<boolean> =>
+      ((await stage.keyspace(name))?.migration?.phase ?? "done") === "done";
+    if (!waits) stage.afterTrial(() => stage.until(rests, "the migration's end"));
     return {
       args: `${name} ${to}${limit}`,
       isWhole: async () => isDone((await stage.keyspace(name))!) && holdsAll(stage, `${name}:`),
