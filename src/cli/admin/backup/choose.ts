@@ -1,7 +1,7 @@
 /** Selects a backup from a directory, and the point in time after it to restore. */
 import type { RestoreRun } from "../../../node/catalog/state.ts";
 import { BackupError, unlessMissing } from "../../../server/backup/errors.ts";
-import { inheritanceOf, lineageOf } from "../../../server/backup/repository/heirs.ts";
+import { inheritanceOf, lineageOf } from "../../../server/backup/repository/successors.ts";
 import { type Manifest, stampOf, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Outlines } from "../../../server/backup/repository/outlines.ts";
 import { type Pin, PIN_LIFETIME_MS } from "../../../server/backup/repository/pins.ts";

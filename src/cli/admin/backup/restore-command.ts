@@ -11,7 +11,7 @@ import { RestoreStopped } from "../../../server/backup/errors.ts";
 import { floorOf, leastTokenOf } from "../../../server/backup/fencing.ts";
 import { withPoint } from "../../../server/backup/point.ts";
 import { halfRestoredNote, incompleteNote, notesAmong } from "../../../server/backup/repository/flaws.ts";
-import { recordHeir } from "../../../server/backup/repository/heirs.ts";
+import { recordSuccessor } from "../../../server/backup/repository/successors.ts";
 import { countOf, sha256, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
 import { recordedSkips, recordSkip } from "../../../server/backup/repository/skips.ts";
@@ -281,7 +281,12 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           isUnfinished = false;
           if (canRecord && !isSource && (prefix ?? match ?? object ?? as) === undefined) {
             const restored = transfers.map(({ into }) => into.name);
-            await recordHeir(repository.storage, target, floor, isWhole && manifest.whole ? null : restored);
+            await recordSuccessor(
+              repository.storage,
+              target,
+              floor,
+              isWhole && manifest.whole ? null : restored,
+            );
           }
           const { onlyUsers } = history;
           const leftOut = manifest.users.flatMap(({ name }) =>

@@ -1,25 +1,26 @@
 /**
  * Which clusters have received the data of these backups (SPEC.md, BK28). A restore of whole keyspaces into another
- * cluster ends by leaving empty files `HEIR-FLOOR.restored` beside the backups. Pruning leaves them all.
+ * cluster ends by leaving empty files `SUCCESSOR-FLOOR.restored` beside the backups. Pruning leaves them all.
  */
 import type { Storage } from "../storage/storage.ts";
 import { halfRestoredNote, notesAmong } from "./flaws.ts";
 import { countOf, type Manifest, sha256 } from "./manifest.ts";
 
-const HEIR_FILE = /^([0-9a-f]{32})-(\d+)\.restored$/;
+const SUCCESSOR_FILE = /^([0-9a-f]{32})-(\d+)\.restored$/;
 const ALL = "*";
 
 /** A digest, since encrypted backups do not show the names of keyspaces. */
-const heirOf = (cluster: string, keyspace: string): string => sha256(`${cluster} ${keyspace}`).slice(0, 32);
+const successorOf = (cluster: string, keyspace: string): string =>
+  sha256(`${cluster} ${keyspace}`).slice(0, 32);
 
 /** `floor`: where the restore has made command numbers go on. `keyspaces`: null for a whole cluster. */
-export async function recordHeir(
+export async function recordSuccessor(
   storage: Storage,
   cluster: string,
   floor: number,
   keyspaces: readonly string[] | null,
 ): Promise<void> {
-  const files = (keyspaces ?? [ALL]).map((name) => `${heirOf(cluster, name)}-${floor}.restored`);
+  const files = (keyspaces ?? [ALL]).map((name) => `${successorOf(cluster, name)}-${floor}.restored`);
   for (const file of files) await storage.touch(file);
   await storage.sync(files);
 }
@@ -34,14 +35,16 @@ export async function inheritanceOf(
 ): Promise<(keyspace: string) => boolean> {
   const { commandNumber } = countOf(backup);
   // A backup from before a restore has lower numbers, and one from its middle has notes. So no clock matters.
-  const heirs = new Set(
-    (await storage.entries("", HEIR_FILE)).flatMap(({ name }) => {
-      const [, heir, floor] = HEIR_FILE.exec(name)!;
-      return Number(floor) <= commandNumber ? heir! : [];
+  const successors = new Set(
+    (await storage.entries("", SUCCESSOR_FILE)).flatMap(({ name }) => {
+      const [, successor, floor] = SUCCESSOR_FILE.exec(name)!;
+      return Number(floor) <= commandNumber ? successor! : [];
     }),
   );
   const unfinished = notesAmong(backup, [halfRestoredNote]);
   return (keyspace) =>
     !unfinished.includes(halfRestoredNote(keyspace)) &&
-    lineageOf(backup).some((cluster) => [keyspace, ALL].some((name) => heirs.has(heirOf(cluster, name))));
+    lineageOf(backup).some((cluster) =>
+      [keyspace, ALL].some((name) => successors.has(successorOf(cluster, name))),
+    );
 }
