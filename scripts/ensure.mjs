@@ -100,7 +100,7 @@ function sources(root) {
     ...filesIn(join(root, "scripts")).filter((path) =>
       /(api-types|bundles|client-manifest|constant-bindings|(commonjs|once)[\w-]*)\.mjs$/.test(path),
     ),
-  ].filter((path) => !/\.(test|testkit)\.ts$/.test(path));
+  ].filter((path) => !/\.(test\.ts|testkit\.ts|tsbuildinfo)$/.test(path));
 }
 
 /** @param {string} folder */

@@ -21,7 +21,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism, constants, setPriority } from "node:os";
 import { join } from "node:path";
-import { ensure, fail, ROOT } from "./ensure.mjs";
+import { ensure, fail, fingerprint, ROOT } from "./ensure.mjs";
 import { toolCommand } from "./programs.mjs";
 import { summarize } from "./test-summary.mjs";
 import { referenceSeconds, sampleMachine } from "./test-times.mjs";
@@ -100,11 +100,13 @@ if (isSoak) await soak();
 else if (records && !isCi)
   recordCiSeconds([await tests("tests", args.length > 0 ? {} : { TEST_FILES: "untimed" })]);
 else {
-  const checked = checks();
+  const [checked, built] = [checks(), fingerprint(ROOT)];
   if (isRelease) await releaseCheck();
   else if (isCi) await ci();
   else if (!onlyChecks) await tests("tests", args.length > 0 ? {} : { TEST_FILES: "gate" });
   await checked;
+  // Otherwise a test that packs the project builds `dist` anew, while other tests run from it.
+  if (isCi) await step("sources left unchanged", async () => ({ ok: fingerprint(ROOT) === built }));
 }
 
 writeFileSync(join(RESULTS, "last-run.json"), `${JSON.stringify(steps, null, 2)}\n`);

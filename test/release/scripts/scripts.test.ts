@@ -82,11 +82,12 @@ describe("the packages", () => {
 });
 
 describe("the build", () => {
-  it("is redone when a source is changed, added or removed, but not for a test", () => {
+  it("is redone when a source is changed, added or removed, but not for a test or a check", () => {
     expect(buildProblem(root)).toBe("dist is missing");
     built();
     expect(buildProblem(root)).toBeNull();
     write("src/a.test.ts", "it");
+    write("console/tsconfig.tsbuildinfo", "what the check of types leaves");
     utimesSync(join(root, "src/a.ts"), 9_999_999_999, 9_999_999_999);
     expect(buildProblem(root)).toBeNull();
     write("src/deep/b.ts", "");
