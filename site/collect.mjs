@@ -58,6 +58,7 @@ export async function collect() {
     for (const [path, content] of await renderExperiment(name)) files.set(path, content);
   addDetails(files, "api", apiDetails(files.get("docs/reference/api.md")));
   addDetails(files, "routes", (await import("../scripts/pages/routes.ts")).routeDetails());
+  addDetails(files, "commands", (await import("../scripts/pages/commands.ts")).commandDetails());
   addDetails(files, "cli", await (await import("../scripts/pages/cli.ts")).cliDetails());
 
   const site = new Map();

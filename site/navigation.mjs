@@ -20,7 +20,7 @@ export function sidebarOf(site) {
   const listed = new Set(["contents.md"]);
   const itemOf = (path) => {
     listed.add(path);
-    const text = titleOf(site.get(path)).replace(/^(API|HTTP): /, "");
+    const text = titleOf(site.get(path)).replace(/^(API|HTTP|Commands): /, "");
     const folder = path.replace(/(\/README)?\.md$/, "/");
     // The chapters of the course stand in the order in which its first page names them.
     const named = path === "course/README.md" ? pagesIn(site.get(path), folder) : [];

@@ -8,8 +8,8 @@ const INTRODUCTION = `# Command line
 
 <!-- Written by \`npm run generate\` from src/cli/program.ts and the commands that it lists. -->
 
-This page lists the commands. For their options and examples, add \`--help\` to a command, or use
-[the site](../README.md#the-site). [Configuration](configuration.md#which-cluster-a-command-talks-to) says how
+This page lists the commands and their subcommands. For their options and examples, add \`--help\` to one,
+or use [the site](../README.md#the-site). [Configuration](configuration.md#which-cluster-a-command-talks-to) says how
 a command finds its cluster.`;
 
 const wholeProgram = (): Promise<Command> => createProgram(() => true, fakeProcess().context);
@@ -44,13 +44,10 @@ function epilogueOf(command: Command): readonly string[] {
 export async function cliPage(): Promise<string> {
   const program = await wholeProgram();
   const commands = childrenOf(program);
-  const overview = (command: Command): readonly string[] => [
-    `### ${nameOf(command)}`,
-    prose(command.description()),
-    descendantsOf(command)
-      .map((child) => `- \`${nameOf(child)}\`: ${prose(child.description())}`)
-      .join("\n"),
-  ];
+  const overview = (command: Command): readonly string[] => {
+    const below = descendantsOf(command).map((child) => `\`${nameOf(child).replace("kvorum ", "")}\``);
+    return [`### ${nameOf(command)}`, prose(command.description()), below.join(", ")];
+  };
   const groups = [...new Set(commands.map((command) => command.helpGroup()))].flatMap((group) => [
     `## ${group.replace(/:$/, "")}`,
     ...commands.filter((command) => command.helpGroup() === group).flatMap(overview),

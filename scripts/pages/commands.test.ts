@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { clientTable, commandPage } from "./commands.ts";
+import { clientTable, commandDetails, commandPage } from "./commands.ts";
 import { allCommands, publicCommands } from "../../src/data/shard/command-table.ts";
 
 test.each([
@@ -8,6 +8,12 @@ test.each([
   ["../../docs/reference/commands.md", commandPage],
 ])("%s is what the descriptors say: `npm run generate` writes it anew", (path, make) => {
   expect(readFileSync(new URL(path, import.meta.url), "utf8")).toBe(make());
+});
+
+test("the overview or a page of the site has the syntax of every command", () => {
+  const pages = [commandPage(), ...commandDetails().values()].join("");
+  expect(publicCommands.filter(({ name }) => !pages.includes(`| \`${name.toUpperCase()} `))).toEqual([]);
+  expect(commandDetails().get("group-string")).toMatch(/`SETNX key value`.* 1\.0\.0 \| no: it would succeed/);
 });
 
 test("every public command is documented", () => {

@@ -16,7 +16,7 @@ import {
 } from "../../src/data/engine/limits/cost.ts";
 import { mergingCommand } from "../../src/data/merging/commands.ts";
 import { allCommands, publicCommands } from "../../src/data/shard/command-table.ts";
-import { pageOf, table } from "./markdown.ts";
+import { type DetailPages, pageOf, table } from "./markdown.ts";
 
 /** The typed client never sends these, so pages need not load their ids. The compiler refuses a call of one. */
 const NEVER_SENT = new Set(
@@ -54,38 +54,85 @@ export const COMMAND_IDS: Readonly<Record<CommandName, number>> = { ...READS, ..
 `;
 }
 
+const GROUPS = Map.groupBy(publicCommands, ({ doc }) => doc![0]);
+
 /** `docs/reference/commands.md`. */
 export function commandPage(): string {
-  const groups = new Set(publicCommands.map(({ doc }) => doc?.[0]));
-  const sections = [...groups].flatMap((group) => [
+  const sections = [...GROUPS].flatMap(([group, specs]) => [
     `## Group \`${group}\``,
-    ...sectionOf(publicCommands.filter(({ doc }) => doc?.[0] === group)),
+    ...sectionOf(specs, lackedByRedis(specs) ? syntaxTable : costTable),
   ]);
   return pageOf([INTRODUCTION, ...sections]);
 }
 
+/** The site's pages for the groups that Redis has too, of which the overview has only the names and costs. */
+export const commandDetails = (): DetailPages =>
+  new Map(
+    [...GROUPS]
+      .filter(([, specs]) => !lackedByRedis(specs))
+      .map(([group, specs]) => [
+        `group-${group}`,
+        pageOf([
+          `# Commands: ${group}`,
+          "[The overview](../commands.md) explains the flags and the costs.",
+          ...sectionOf(specs, syntaxTable),
+        ]),
+      ]),
+  );
+
+const lackedByRedis = (specs: readonly CommandSpec[]): boolean => specs.every(({ doc }) => !doc?.[1]);
+
+/** A heading, and how a command's cell under it is written. */
+type Column = readonly [string, (spec: CommandSpec) => string];
+
 /** What holds for all commands of a group stands once, above their table. */
-function sectionOf(specs: readonly CommandSpec[]): readonly string[] {
+function sectionOf(specs: readonly CommandSpec[], tableOf: typeof costTable): readonly string[] {
   const answers = new Set(specs.map(merges));
   const refusal = answers.size === 1 ? /^no(: .+)?$/.exec([...answers][0]!) : null;
-  const isOwn = specs.every(({ doc }) => !doc?.[1]);
+  const isOwn = lackedByRedis(specs);
   const sentences = [
     ...(isOwn ? ["Redis lacks these commands."] : []),
     ...(refusal === null
       ? []
       : [`Keyspaces that merge refuse ${isOwn ? "them" : "these commands"}${refusal[1] ?? ""}.`]),
   ];
-  const head = ["command", "what it does", "flags", "work / writes / reply"];
-  if (!isOwn) head.push("in Redis since");
-  if (refusal === null) head.push("in keyspaces that merge");
+  return [sentences.join(" "), tableOf(specs, refusal === null)];
+}
+
+const COLUMNS: readonly Column[] = [
+  [
+    "flags",
+    (spec) =>
+      [
+        spec.access,
+        ...(spec.acrossShards === undefined ? [] : ["per shard"]),
+        ...(["frees", "lasting", "guard"] as const).filter((flag) => spec[flag]),
+      ].join(", "),
+  ],
+  ["work/writes/reply", ({ cost }) => `${cost.work}/${cost.written}/${cost.reply}`],
+];
+
+/** One row for all commands that agree in their flags, their cost and whether they merge. */
+function costTable(specs: readonly CommandSpec[], someMerge: boolean): string {
+  const columns = [...COLUMNS];
+  if (someMerge) columns.push(["merges", (spec) => merges(spec).split(":", 1)[0]!]);
+  const cellsOf = (spec: CommandSpec): string[] => columns.map(([, cellOf]) => cellOf(spec));
+  const rows = [...Map.groupBy(specs, (spec) => cellsOf(spec).join()).values()].map((alike) => [
+    alike.map(({ name }) => `\`${name.toUpperCase()}\``).join(", "),
+    ...cellsOf(alike[0]!),
+  ]);
+  return table(["commands", ...columns.map(([head]) => head)], rows);
+}
+
+/** One row for each command and subcommand. */
+function syntaxTable(specs: readonly CommandSpec[], someMerge: boolean): string {
+  const columns = [...COLUMNS];
+  if (!lackedByRedis(specs)) columns.push(["in Redis since", ({ doc }) => doc?.[1] ?? "–"]);
+  if (someMerge) columns.push(["merges", merges]);
   const rows = specs.flatMap((spec) =>
-    rowsOf(spec).map((cells) => [
-      ...cells,
-      ...(isOwn ? [] : [spec.doc?.[1] ?? "–"]),
-      ...(refusal === null ? [merges(spec)] : []),
-    ]),
+    formsOf(spec).map((form) => [...form, ...columns.map(([, cellOf]) => cellOf(spec))]),
   );
-  return [sentences.join(" "), table(head, rows)];
+  return table(["command", "what it does", ...columns.map(([head]) => head)], rows);
 }
 
 const count = (amount: number): string => String(amount).replace(/\B(?=(\d{3})+$)/g, ",");
@@ -93,13 +140,15 @@ const mib = (bytes: number): string => `${bytes / 2 ** 20} MiB`;
 
 const INTRODUCTION = `# Commands
 
-This page lists the commands that read and write keys, with their syntax and cost. The commands for connections, scans
-and the server are in [the guide to Redis clients](../guides/redis.md#commands). You can also ask a node to describe a
-command:
+This page lists the commands that read and write keys. The commands for connections, scans and the server are in
+[the guide to Redis clients](../guides/redis.md#commands). The syntax of those that Redis has too is on
+[the site](../README.md#the-site), and a node describes each of them:
 
 \`\`\`sh
 redis-cli -p 7410 COMMAND DOCS SET
 \`\`\`
+
+The column "merges" says whether a command works in \`gossip\` and \`quorum\` keyspaces.
 
 <!-- Written by \`npm run generate\` from scripts/pages/commands.ts and the descriptors in src/data. -->
 
@@ -113,9 +162,8 @@ redis-cli -p 7410 COMMAND DOCS SET
 
 ## Costs
 
-For each command, the column "work / writes / reply" says how much work it does, how much data it writes, and how large
-its reply can be. The next three tables explain the terms in that column. A long command delays other commands on its
-own shard, but runs in pieces, so that the node can serve other shards in between.
+The column "work/writes/reply" says how much work a command does, how much data it writes, and how large its reply can
+be. A long command delays its own shard, but runs in pieces, so that the node can serve other shards in between.
 
 | work | grows with |
 |---|---|
@@ -164,22 +212,12 @@ If a transaction of the typed client exceeds a cost limit, it has no effect at a
 commands that count towards that limit are refused, and the other commands still take effect, as after any error.
 However, an \`EXEC\` over several shards may fail as a whole.`;
 
-function rowsOf(spec: CommandSpec): readonly string[][] {
-  const { name, syntax, doc, access, acrossShards, subcommands } = spec;
-  const flags = [
-    access,
-    ...(acrossShards === undefined ? [] : ["per shard"]),
-    ...(["frees", "lasting", "guard"] as const).filter((flag) => spec[flag]),
-  ];
-  const row = (args: string, summary = ""): string[] => [
-    `\`${name.toUpperCase()} ${args}\``,
-    summary,
-    flags.join(", "),
-    `${spec.cost.work} / ${spec.cost.written} / ${spec.cost.reply}`,
-  ];
-  if (subcommands === undefined) return [row(syntax, doc?.[2])];
+/** The syntax and the summary of a command, or of each of its subcommands. */
+function formsOf({ name, syntax, doc, subcommands }: CommandSpec): readonly string[][] {
+  const form = (args: string, summary = ""): string[] => [`\`${name.toUpperCase()} ${args}\``, summary];
+  if (subcommands === undefined) return [form(syntax, doc?.[2])];
   return [...subcommands].map(([word, { hasKey, syntax: rest, summary }]) =>
-    row(`${word.toUpperCase()}${hasKey ? " key" : ""}${rest ? ` ${rest}` : ""}`, summary),
+    form(`${word.toUpperCase()}${hasKey ? " key" : ""}${rest ? ` ${rest}` : ""}`, summary),
   );
 }
 

@@ -2,15 +2,15 @@
 import { DEV_ROUTES } from "../../src/cli/run/dev/routes.ts";
 import { DATA_PATH } from "../../src/server/http/data/serve.ts";
 import { openApi } from "../../src/server/http/documentation/openapi.ts";
-import { anchorOf, type DetailPages, pageOf, prose, table } from "./markdown.ts";
+import { anchorOf, type DetailPages, pageOf, prose } from "./markdown.ts";
 import { contentLines, fieldLines, type Schema, typeOf } from "./schemas.ts";
 
 const INTRODUCTION = `# HTTP routes
 
 <!-- Written by \`npm run generate\` from src/server/http/documentation/openapi.ts and the routes that it lists. -->
 
-This page lists the routes; \`…\` stands for \`${DATA_PATH}\`. Their parameters, bodies and responses
-are on [the site](../README.md#the-site), and every node serves them at \`/v1/docs\` and \`/v1/openapi.json\`. See
+This page lists the routes; \`…\` stands for \`${DATA_PATH}\`. Their purposes, parameters, bodies and
+responses are on [the site](../README.md#the-site), and every node serves them at \`/v1/docs\` and \`/v1/openapi.json\`. See
 also [the guide](../guides/http.md) and [the rules for all routes](http.md).`;
 
 const CONVENTIONS = `\`…\` stands for \`${DATA_PATH}\`. In JSON, *bytes* are a string, or \`{ "base64": "…" }\` if they are not UTF-8.
@@ -72,10 +72,9 @@ export function routePage(): string {
   const groups = GROUPS.flatMap(({ name, description }) => [
     `## ${name}`,
     description,
-    table(
-      ["route", "purpose"],
-      routesOf(name).map((route) => [`\`${route.title}\``, summaryOf(route)]),
-    ),
+    routesOf(name)
+      .map(({ title }) => `\`${title}\``)
+      .join(", "),
   ]);
   return pageOf([INTRODUCTION, ...groups, "## Common parameters", COMMON.join("\n")]);
 }

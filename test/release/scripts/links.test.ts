@@ -1,9 +1,9 @@
-/** Links in the manual lead somewhere, in the repository and in the npm package. */
+/** Links in the manual, in messages and in comments lead somewhere, in the repository and in the npm package. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Rendered } from "../../../experiments/experiment.ts";
-import { ROOT } from "../../runner/imports.ts";
+import { filesIn, ROOT } from "../../runner/imports.ts";
 
 const PAGES = [
   "README.md",
@@ -104,5 +104,34 @@ describe.each(PAGES)("%s", (page) => {
       return path !== "" && !packed.test(relative(ROOT, join(ROOT, dirname(page), path!)));
     });
     expect(outside).toEqual([]);
+  });
+});
+
+describe("outside the manual", () => {
+  const files = "bench console/src deploy examples exercises experiments scripts src starter test"
+    .split(" ")
+    .flatMap(filesIn)
+    .filter(
+      (path) => /\.(m?js|tsx?|md|ya?ml|json|sh|service|txt)$/.test(path) && !/\/(\.|dist\/)/.test(path),
+    );
+
+  test("every page and heading that a message or a comment names exists", () => {
+    // A heading is named by its anchor, or in quotes before or after the page.
+    const mention = /(?:"([^"\n]+)" (?:in|of) )?\b(docs\/[\w/-]+\.md)(?:#([\w-]+)|, "([^"\n]+)"\))?/g;
+    const named = files.flatMap((file) =>
+      [...textOf(file).matchAll(mention)].map(([, before, page, anchor, after]) => {
+        const title = before ?? after;
+        const heading = anchor ?? (title === undefined ? undefined : [...anchorsOf(`# ${title}`)][0]);
+        return { file, link: heading === undefined ? page! : `${page}#${heading}` };
+      }),
+    );
+    expect(named.filter(({ file }) => file.startsWith("src/cli"))).not.toEqual([]);
+    expect(named.filter(({ link }) => isDead("README.md", link))).toEqual([]);
+  });
+
+  test("no README or SPEC has a dead link", () => {
+    const pages = [...files.filter((file) => file.endsWith(".md")), "console/README.md", "site/README.md"];
+    const links = pages.flatMap((page) => linksIn(textOf(page)).map((link) => ({ page, link })));
+    expect(links.filter(({ page, link }) => isDead(page, link))).toEqual([]);
   });
 });

@@ -247,7 +247,8 @@ test("the programs in docs/guides/locks.md compile and run", () => {
 test("docs/guides/redis.md and docs/reference/commands.md list every command", async () => {
   const page = readFileSync(join(ROOT, "docs/guides/redis.md"), "utf8");
   const table = /^## Commands\n.*?\n(\|.*?)\n\n/ms.exec(page)![1]!;
-  const rows = readFileSync(join(ROOT, "docs/reference/commands.md"), "utf8").matchAll(/^\| `([A-Z.-]+) /gm);
+  const reference = readFileSync(join(ROOT, "docs/reference/commands.md"), "utf8");
+  const rows = reference.slice(reference.indexOf("## Group")).matchAll(/(?:^\||`,) `([A-Z.-]+)(?=[ `])/gm);
   const listed = [...new Set([...table.matchAll(/`([A-Z.]+)`/g), ...rows].map(([, name]) => name))];
   const answer = (await type(`redis-cli -p ${base} COMMAND LIST`))!;
   // Subcommands have a bar, and DEBUG is always refused.
