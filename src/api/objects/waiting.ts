@@ -11,7 +11,7 @@ export const REMEDIES = {
   failing: "It is repeated ever less often. Mend the cause and retry it, or discard it.",
   refused: "It is not repeated. Mend the cause and retry it, or discard it.",
   release:
-    "Deploy the release that it asks for, unless the present code understands it. Then retry it, or else discard it.",
+    "Deploy the release or version that it asks for, unless the present code understands it. Then retry it, or else discard it.",
   receiver: "It is repeated until it arrives. See that its receiver is served and can run it, or discard it.",
   paused: "Look in the servers' logs for why they ended. A deploy or a retry ends the pause.",
   index: "It runs once the index is built.",

@@ -125,7 +125,7 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
     const [asked, { isFromLater }] = [releaseIn(delivery.signature), delivery];
     // A name without a place in the order counts as none.
     let error = isFromLater
-      ? tooEarly(method, asked)
+      ? tooEarly(method, this.definition.release, asked)
       : droppedInputs(this.definition, delivery, isFromLater === false ? asked : { ...asked, id: "" }).error;
     if (asked.version > 0 && asked.version < this.definition.version)
       error ??= oldShapesIn(this.definition, delivery, (await this.admit())?.reshaped ?? 0);

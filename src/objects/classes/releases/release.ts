@@ -54,5 +54,11 @@ function textOfSchemas(schemas: object): string {
 export const incompatible = (method: string, reason: string): KvorumError =>
   refusal(new KvorumError("incompatible", `The running code of ${method}() ${reason}`));
 
-export const tooEarly = (method: string, { id }: Release): KvorumError =>
-  incompatible(method, `is older than its caller's release ${id.slice(1)}.`);
+/** A higher version counts as later whatever its release, so it is then the version that has to be deployed. */
+export const tooEarly = (method: string, own: Release, asked: Release): KvorumError =>
+  incompatible(
+    method,
+    asked.version > own.version
+      ? `has version ${own.version}, but its caller needs version ${asked.version} or higher.`
+      : `is older than its caller's release ${asked.id.slice(1)}.`,
+  );

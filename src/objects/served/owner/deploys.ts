@@ -404,7 +404,8 @@ export class Deploys {
         `The view ${method} is for ${describe(asked)}, but its object is at a server of ${describe(own)}.`,
       );
     }
-    const error = isEarlier && isNamed(asked) && !needs.runsAnyway ? tooEarly(method, asked) : dropped.error;
+    const error =
+      isEarlier && isNamed(asked) && !needs.runsAnyway ? tooEarly(method, own, asked) : dropped.error;
     if (error === null && lacksMethod && !needs.lacksAllow && (isView || needs.isOfPage))
       return outdated(`No server that can take the object has ${method}().`);
     // Where a later release has narrowed the schema, the run fails with `invalid-value`, which pages are not shown.
