@@ -161,6 +161,8 @@ export interface Wake {
 
 export interface Alarm extends Wake {
   readonly failures: number;
+  /** When the run that has failed was due. `at` is then the time of the next attempt. */
+  readonly firstAt?: number | undefined;
 }
 
 export interface ServedSummary {

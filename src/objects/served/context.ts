@@ -80,6 +80,11 @@ export interface ServedContext<Db = Untyped> extends CallContext {
   readonly ended?: EndedWork | undefined;
   /** Named timers and schedules, which run methods of this object. Changes commit with the call. */
   readonly timers: Timers;
+  /**
+   * In the method of a timer: when that was due, in milliseconds since 1970, so that `now - dueAt` tells how late it is.
+   * Retries and restores keep this time. For a repeating timer that has missed several times, it is the first of them.
+   */
+  readonly dueAt: number | undefined;
   /** When the timer `onAlarm` is due, in milliseconds since 1970; null without one, and during `onAlarm`. */
   readonly alarm: number | null;
   /** Short for `timers.set("onAlarm", { at })`. Null cancels that timer. */

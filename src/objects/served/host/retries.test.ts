@@ -46,6 +46,19 @@ class Shop extends Till {
   later(value: number, after: number): void {
     servedContext().timers.set(`hold ${value}`, { method: "take", args: [value], after });
   }
+  /** Sets a timer that logs when it was due, and returns that time. */
+  plan(name: string, time: { after: number } | { every: number }): number {
+    const { timers } = servedContext();
+    timers.set(name, { ...time, method: "onAlarm" });
+    return timers.get(name)!.at;
+  }
+  onAlarm(): void {
+    bug();
+    this.logDueTime();
+  }
+  logDueTime(): void {
+    this.log.push(servedContext().dueAt ?? 0);
+  }
   begin(value: number): void {
     servedContext().start("_work", value);
   }
@@ -73,9 +86,9 @@ class CountingShop extends Shop {
   }
 }
 
-const at = (release: string, Class = Shop) => ({
+const at = (release: string, Class = Shop, steps = {}) => ({
   shops: served(Class, { shards: 1, release }),
-  tills: served(Till, { shards: 1, release }),
+  tills: served(Till, { shards: 1, release, ...steps }),
   copies: replicated(Till, { shards: 1 }),
 });
 const keyspaces = {
@@ -157,6 +170,55 @@ test("a retry runs the timer, the messages and the work that a withdrawn release
     expect(await shop.retry()).toBe(3);
     await sim.sleep(4000);
     expect([await shop.read(), await till.read(), await indexed()]).toEqual([[1, 2], [3, 4, 5], 0]);
+  }));
+
+test("a message of a withdrawn version names that version, and arrives once a higher one runs", () =>
+  play(async ({ serve, shop, till, listed }) => {
+    const old = await serve("tills");
+    const canary = await serve("shops", at("a", Shop, { version: 2, migrations: { 2: null } }));
+    await shop.pay([1]);
+    await canary.value!.drain();
+    await serve("shops");
+    const [{ reason }] = (await listed("message release")) as [Waiting];
+    expect(reason).toContain("take() has version 1, but its caller needs version 2 or higher.");
+    await serve("tills", at("a", Shop, { version: 3, migrations: { 2: null, 3: null } }));
+    await old.value!.drain();
+    await listed();
+    expect(await till.read()).toEqual([1]);
+  }));
+
+test.each(["named", "onAlarm"])("the timer %s keeps its due time through retries and a takeover", (name) =>
+  play(async ({ serve, shop, listed, sim }) => {
+    const first = await serve("shops");
+    const due = await shop.plan(name, { after: 100 });
+    await listed("timer failing");
+    await sim.sleep(4000);
+    first.kill();
+    await serve("shops");
+    bug = nothing;
+    await shop.retry();
+    await listed();
+    await shop.logDueTime();
+    expect(await shop.read()).toEqual([due, 0]);
+  }),
+);
+
+test("a repeating timer is due at the first time that it has missed, and then at its next", () =>
+  play(async ({ serve, shop, listed, until, sim }) => {
+    const ran = (count: number) => until(async () => (await shop.read()).length >= count);
+    const server = await serve("shops");
+    const due = await shop.plan("tick", { every: 20_000 });
+    // The first time fails for good, and the second is mended by a retry.
+    await sim.sleep(42_000);
+    await listed("timer failing");
+    bug = nothing;
+    await shop.retry();
+    await ran(1);
+    server.kill();
+    await sim.sleep(45_000);
+    await serve("shops");
+    await ran(3);
+    expect((await shop.read()).map((time) => time - due)).toEqual([20_000, 40_000, 80_000]);
   }));
 
 test("a failing timer keeps its id and age, and a discard ends only what it names", () =>

@@ -109,6 +109,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   delivery: Delivery | null = null;
   refusal: MessageRefusal | undefined = undefined;
   ended: EndedWork | undefined = undefined;
+  dueAt: number | undefined = undefined;
   timerDraft: TimerDraft | null = null;
   messageDraft: MessageDraft | null = null;
   /** Null for an object without tables. */

@@ -15,7 +15,8 @@ import { Run, type RunHost } from "./run.ts";
 import { type CallTask, event, type ObjectHost, type Task } from "./tasks.ts";
 import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { ALARM, BY_HAND, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
+import { firstDueTime } from "../timers/due-times.ts";
+import { ALARM, BY_HAND, isOfUser, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
 import { cancelWork, pendingEnding, scheduleMissedEndings, startWork } from "../schedule/endings.ts";
 import { orderOldWork } from "../schedule/old-data/replacing-work.ts";
@@ -160,6 +161,7 @@ export class ScheduleRunner implements SendingObject {
       run.ended = timer.ending.ended;
       run.setCaller(timer.ending);
     }
+    if (isOfUser(timer)) run.dueAt = firstDueTime(timer);
     if (timer.refused === undefined) {
       run.timers.ring(timer, this.host.time());
       return timer.name === ALARM && !definition.has(ALARM) ? null : timer;
@@ -430,7 +432,8 @@ export class ScheduleRunner implements SendingObject {
     const retryAt = error.hasWritten ? BY_HAND : this.host.time() + delayAfter(failures, RETRIES);
     const at = Math.min(retryAt, run.timers.repeatsAt);
     if (at === BY_HAND) this.host.report(new KvorumError("aborted", NOT_REPEATED), this.name, timer.method);
-    this.#schedule!.timers.set({ ...timer, id: this.#newId(), at, failures });
+    const firstAt = run.dueAt ?? timer.firstAt ?? timer.at;
+    this.#schedule!.timers.set({ ...timer, id: this.#newId(), at, firstAt, failures });
     this.waiting.noteTimer(timer, at === BY_HAND ? whyOfHalted(error) : whyOf(error, "failing"));
   }
 

@@ -94,7 +94,7 @@ export class TimerDraft implements Timers {
   ring(timer: Timer, now: number): void {
     const at = timer.schedule === undefined ? Infinity : timeAfter(timer.schedule, Math.max(now, timer.at));
     this.repeatsAt = at;
-    this.#change(timer.name, at === Infinity ? null : { ...timer, at, failures: 0 });
+    this.#change(timer.name, at === Infinity ? null : { ...timer, at, firstAt: undefined, failures: 0 });
   }
 
   set(name: string, options: TimerOptions): void {

@@ -1,4 +1,5 @@
 /** When a timer is due. */
+import type { Alarm } from "../../../api/objects/served.ts";
 import { nextTime, parseCron, parseOffsets, type Refuse } from "../../../api/types/queue/cron.ts";
 import { refuseAmbiguous } from "../../../api/types/queue/cron-dialects.ts";
 import { isInSeconds } from "../../../api/types/queue/limits.ts";
@@ -73,4 +74,11 @@ export function timeAfter(schedule: Recurrence, time: number): number {
       ? "0"
       : (offsetsOf(timeZone, time) ?? refuse('is no time zone. Use a name such as "Europe/Oslo"', timeZone));
   return nextTime(parseCron(cron, refuse), parseOffsets(offsets, refuse), time);
+}
+
+/** A retry keeps the time of the run that has failed. A repeating timer's next regular time begins a new run. */
+export function firstDueTime(timer: Alarm & { readonly schedule?: Recurrence }): number {
+  const { at, firstAt, schedule } = timer;
+  if (firstAt === undefined) return at;
+  return schedule !== undefined && timeAfter(schedule, at - 1) === at ? at : firstAt;
 }

@@ -129,10 +129,10 @@ export class TimerTable {
   }
 
   set(timer: Timer): void {
-    const { name, at, id, failures } = timer;
+    const { name, at, id, failures, firstAt } = timer;
     this.remove(name);
     this.#insert(timer);
-    if (name === ALARM) this.alarm = { at, id, failures };
+    if (name === ALARM) this.alarm = { at, id, failures, firstAt };
     else this.#records.put("timer", id, timer.setAt === undefined ? timer : { ...timer, setAt: undefined });
   }
 

@@ -69,6 +69,7 @@ const timer = z.strictObject({
     .optional(),
   id: id.optional(),
   failures: count.default(0),
+  firstAt: z.number().optional(),
   refused: count.optional(),
   ending: z.looseObject({ ended: z.looseObject({ id, method: name, outcome: name }) }).optional(),
 });

@@ -61,6 +61,9 @@ class Channel {
     timers.set("later", { method: "rename", args: [7n], at: Date.UTC(2100, 0) });
     send(db.idle, to).post("ada", new Date(5));
   }
+  onAlarm(): void {
+    this.topic = servedContext().dueAt;
+  }
   tell(to: "copies" | "boards"): void {
     const { db, send, name } = servedContext<Db>();
     if (to === "copies") send(db.copies, name).post("ada", "");
@@ -212,6 +215,13 @@ describe("a served object", () => {
       await delivered();
       expect(await db.idle.get("first").call.read()).toMatchObject({ size: 1 });
     }
+  });
+
+  test.each(["named", "onAlarm"])("keeps the due time of the failed timer %s", async (name) => {
+    const timers = [{ name, method: "onAlarm", at: "2100-01-01T00:00:00Z", failures: 1, firstAt: 77 }];
+    await run("import -", linesOf({ keyspace: "channels", object: name, timers }));
+    await run(INTO_COPIES, (await exported(name)).replace("2100-", "2001-"));
+    await expect.poll(() => db.copies.get(name).call.read()).toMatchObject({ topic: 77 });
   });
 
   test("sends nothing to the later objects of its file until the import is complete", async () => {

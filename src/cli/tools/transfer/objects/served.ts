@@ -157,7 +157,7 @@ export function unfinishedOf(line: ServedLine): {
     const isBacked = refused === undefined || line.messages.some((each) => each.id === refused && each.error);
     check(isBacked, `the refused message ${refused} is missing`);
     check(name !== ALARM || (method === ALARM && !schedule), `the timer ${ALARM} runs ${ALARM}(), once`);
-    if (name === ALARM) alarm = { at, id, failures };
+    if (name === ALARM) alarm = { at, id, failures, firstAt: timer.firstAt };
     else put("timer", id, { ...storedCall(timer), at, id });
   }
   for (const work of line.work) put("work", work.id, storedCall(work));
