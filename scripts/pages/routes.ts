@@ -11,7 +11,7 @@ const INTRODUCTION = `# HTTP routes
 
 This page lists the routes; \`…\` stands for \`${DATA_PATH}\`. Their purposes, parameters, bodies and
 responses are on [the site](../README.md#the-site), and every node serves them at \`/v1/docs\` and \`/v1/openapi.json\`. See
-also [the guide](../guides/http.md) and [the rules for all routes](http.md).`;
+also [the guide](../guides/http.md).`;
 
 const CONVENTIONS = `\`…\` stands for \`${DATA_PATH}\`. In JSON, *bytes* are a string, or \`{ "base64": "…" }\` if they are not UTF-8.
 Every route can also answer with an [error](../errors.md).`;

@@ -225,9 +225,9 @@ test.skipIf(lacks("redis-cli", "redis-benchmark"))(
   },
 );
 
-/** The ioredis client as docs/guides/redis-cluster.md recommends it, at our ports. */
+/** The ioredis client as docs/guides/redis.md recommends it, at our ports. */
 function recommended(): Cluster {
-  const page = readFileSync(new URL("../../docs/guides/redis-cluster.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/guides/redis.md", import.meta.url), "utf8");
   const [, code] = /```ts\nimport \{ Cluster \} from "ioredis";\n([^]*?\n\}\);)/.exec(page)!;
   const here = nodes.map(({ ports }) => ({ host: "127.0.0.1", port: ports.cluster }));
   const make = runInThisContext(

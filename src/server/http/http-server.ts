@@ -251,7 +251,7 @@ function boundConnections(app: FastifyInstance, budget: ConnectionBudget): void 
   });
 }
 
-/** What `/v1/live` offers. Each topic has a row in docs/reference/http.md. */
+/** What `/v1/live` offers. */
 function liveTopics(node: KvorumNode): Readonly<Record<string, Topic>> {
   return {
     ...historyTopics(node),

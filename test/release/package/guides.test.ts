@@ -22,8 +22,15 @@ let base: number;
 let variables: NodeJS.ProcessEnv;
 const running: ChildProcess[] = [];
 
+/** A guide is named by its file, as `redis`, and a section with a program of its own as `redis.Databases`. */
+function textOf(guide: string): string {
+  const [file, section] = guide.split(".");
+  const page = readFileSync(join(ROOT, `docs/guides/${file}.md`), "utf8");
+  return section === undefined ? page : page.split(`# ${section}`)[1]!;
+}
+
 const codeOf = (guide: string, language: string): string[] =>
-  blocksOf(readFileSync(join(ROOT, `docs/guides/${guide}.md`), "utf8"))
+  blocksOf(textOf(guide))
     .filter((block) => block.language === language)
     .map(({ code }) => withPorts(code, base));
 
@@ -67,14 +74,15 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
   locks: typeScript,
   ranges: commands,
   redis: session,
-  "redis-cluster": typeScript,
-  "redis-databases": session,
-  "redis-sentinel": typeScript,
+  "redis.Cluster": typeScript,
+  "redis.Databases": session,
+  "redis.Sentinel": typeScript,
   transactions: typeScript,
   directories: async (guide) =>
     expect(await javaScript(guide)).toBe("http://localhost:8080\nserved by the owner\n"),
   queues: async (guide) => expect(await javaScript(guide)).toBe("sent to ada\n"),
-  upstash: async (guide) => expect(await commands(guide)).toContain('[{"result":"hello"},{"result":1}]'),
+  "http.Upstash": async (guide) =>
+    expect(await commands(guide)).toContain('[{"result":"hello"},{"result":1}]'),
   "replicated-classes": (guide) => start(saved("lobby.mjs", codeOf(guide, "js")[0]!), /seat 1/),
   async channels(guide) {
     const [subscribe, publish] = commandsOf(codeOf(guide, "sh")[0]!);
@@ -185,7 +193,8 @@ const CONTINUATIONS = [
 ];
 
 test("every guide has a program here, or continues another one", () => {
-  const listed = [...Object.keys(PROGRAMS), ...CONTINUATIONS].map((guide) => `${guide}.md`);
+  const guides = [...Object.keys(PROGRAMS), ...CONTINUATIONS].filter((guide) => !guide.includes("."));
+  const listed = guides.map((guide) => `${guide}.md`);
   expect(listed.sort()).toEqual(readdirSync(join(ROOT, "docs/guides")).sort());
 });
 
@@ -211,7 +220,7 @@ describe
     project.remove();
   });
 
-  test.each(Object.entries(PROGRAMS))("the first program of %s.md runs", async (guide, run) => {
+  test.each(Object.entries(PROGRAMS))("the first program of the guide %s runs", async (guide, run) => {
     await expect(run(guide).then(() => "done")).resolves.toBe("done");
   });
 });

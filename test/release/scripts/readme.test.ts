@@ -26,23 +26,22 @@ import {
   withPorts,
 } from "./readme.testkit.ts";
 
+/** Begins the last section of docs/guides/transactions.md, whose program runs until it is stopped. */
+const TUTORIAL = "\n## Tutorial: kill nodes during transactions\n";
+
 const PAGES = [
   "README.md",
   "docs/concepts/choosing-a-protocol.md",
   "docs/concepts/active-replication.md",
   "docs/concepts/paxos-registers.md",
   "docs/guides/redis.md",
-  "docs/guides/redis-cluster.md",
   "docs/guides/channels.md",
   "docs/guides/transactions.md",
 ].map((name) => ({
   name,
-  page: readFileSync(join(ROOT, name), "utf8"),
+  page: readFileSync(join(ROOT, name), "utf8").split(TUTORIAL)[0]!,
 }));
-const { scripts, version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
-  scripts: object;
-  version: string;
-};
+const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { scripts: object };
 
 /** Commands that are not typed here, and why. */
 const ELSEWHERE = [
@@ -51,7 +50,7 @@ const ELSEWHERE = [
   [/^npm test\b/, "this test is a part of it"],
   [/^npm (install|i|ci)\b/, "nothing is downloaded in a test"],
   [/^redis-cli .*SUBSCRIBE\b/, "it listens until Ctrl-C"],
-  [/^redis-(benchmark|cli (-c|--cluster))\b/, "test/cluster runs these tools where they are installed"],
+  [/^redis-cli -p \d+ -n\b/, "test/release/package/guides.test.ts runs it with the real redis-cli"],
 ] as const;
 
 let folder: string;
@@ -133,17 +132,8 @@ const isCompared = ({ command, output }: Exchange): boolean =>
 
 // First, because the tutorial begins with an empty cluster.
 test("the tutorial's application sells each seat once, while its commands kill nodes", async () => {
-  const tutorial = readFileSync(join(ROOT, "docs/start/transactions-tutorial.md"), "utf8");
+  const tutorial = readFileSync(join(ROOT, "docs/guides/transactions.md"), "utf8").split(TUTORIAL)[1]!;
   const [program] = compileTypeScript(inCluster(tutorial), emptyFolder("tutorial"));
-  // Nothing is installed in a test, and the cluster runs already.
-  const setup = [
-    "npm pack",
-    "npm init -y",
-    `npm install -D ../kvorum/kvorum-${version}.tgz tsx`,
-    "npm pack ./node_modules/kvorum/dist",
-    `npm install kvorum-client-${version}.tgz`,
-    "npx kvorum dev",
-  ];
   let printed = "";
   const prints = async (line: RegExp): Promise<void> => {
     const from = printed.length;
@@ -156,7 +146,6 @@ test("the tutorial's application sells each seat once, while its commands kill n
 
   for (const { language, code } of blocksOf(tutorial)) {
     for (const command of language === "sh" ? commandsOf(code) : []) {
-      if (setup.includes(command)) continue;
       expect(command).toBe("npx tsx office.mts");
       const office = spawn(process.execPath, [program!]);
       onTestFinished(() => void office.kill());
