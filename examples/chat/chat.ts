@@ -3,6 +3,7 @@ import { context, type Database, served, servedContext, table, type TablePage } 
 import type { Visitor } from "kvorum/gateway";
 import { z } from "zod";
 import { askModel } from "./model.ts";
+import { NAME } from "./names.ts";
 
 class Channel {
   /** For each member, the key of the last message that they have read. */
@@ -97,7 +98,6 @@ class User {
   }
 }
 
-export const NAME = /^\w{1,20}$/;
 const me = () => context().caller!.id;
 const [none, text] = [z.tuple([]), z.tuple([z.string().trim().min(1).max(2000)])];
 const schemas = { join: none, leave: none, post: text, ask: text, markRead: z.tuple([z.string().max(12)]) };

@@ -1,6 +1,7 @@
 /** A server: it runs some of the objects, and has a gateway to all of them. Any number may run. */
 import { gateway, paged } from "kvorum/gateway";
-import { type Db, NAME } from "./chat.ts";
+import type { Db } from "./chat.ts";
+import { NAME } from "./names.ts";
 
 export async function serve(db: Db, onError: (error: unknown) => void = console.error) {
   const servers = await Promise.all([db.channels.serve({ onError }), db.users.serve({ onError })]);

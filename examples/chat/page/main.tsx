@@ -1,21 +1,20 @@
 /** The page. Each `useView` stays live, so nothing here fetches or refreshes. */
-import { connectPage, keepCalls } from "kvorum/page";
 import { useView } from "kvorum/react";
 import { useEffect } from "react";
 import { createRoot } from "react-dom/client";
-import type { App } from "../server.ts";
+import { NAME } from "../names.ts";
+import { app, attempt, dismiss, me, useFailures } from "./app.ts";
+import { MessageForm, NameForm } from "./forms.tsx";
 
-const me = new URLSearchParams(location.search).get("name") ?? "";
-const app = connectPage<App>("/kvorum", { token: me, persist: keepCalls({ views: true }) });
-const tell = (error: Error) => alert(error.message);
-/** Returns no promise, so the form is empty at once. The page sends the call, also after a reload. */
-const submit = (call: (text: string) => Promise<unknown>) => (form: FormData) =>
-  void call([...form.values()][0] as string).catch(tell);
+/** The key of a message that the page shows before the channel has stored it. */
+const UNSENT = "";
+
+const hashOf = (channel: string): string => `#${encodeURIComponent(channel)}`;
 
 function ChannelLink({ name, isOpen }: { name: string; isOpen: boolean }) {
   const { view: unread = 0 } = useView(app.channels, name, "unread");
   return (
-    <a href={`#${name}`} aria-current={isOpen}>
+    <a href={hashOf(name)} aria-current={isOpen}>
       #{name} {unread > 0 && !isOpen && <b>({unread > 99 ? "99+" : unread})</b>}
     </a>
   );
@@ -25,37 +24,58 @@ const Answer = ({ text }: { text: string | undefined }) =>
   text !== undefined && <blockquote>Assistant: {text}</blockquote>;
 
 function Channel({ name }: { name: string }) {
-  const { view = [], call, hasMore, loadMore } = useView(app.channels, name, "history");
+  const { view = [], call, optimistic, hasMore, loadMore } = useView(app.channels, name, "history");
   const { view: drafts } = useView(app.channels, name, "answering");
-  const last = view.at(-1)?.key;
+  const last = view.findLast(({ key }) => key !== UNSENT)?.key;
   useEffect(() => void (last && call.markRead(last).catch(console.warn)), [call, last]);
+  const send = (method: "post" | "ask", text: string): void =>
+    attempt(
+      optimistic((rows) => [...rows, { key: UNSENT, value: { author: me, text } }])[method](text),
+      text,
+    );
   return (
-    <main>
+    <>
       <header>
         <h2>#{name}</h2>
-        <button onClick={() => call.leave().catch(tell)}>Leave</button>
+        <button onClick={() => attempt(call.leave())}>Leave</button>
       </header>
       <section>
-        {view.toReversed().map(({ key, value }) => (
-          <article key={key}>
+        {view.toReversed().map(({ key, value }, at) => (
+          <article key={key === UNSENT ? `unsent ${at}` : key}>
             <b>{value.author}</b> {value.text}
+            {key === UNSENT && <small> Sending…</small>}
             <Answer text={value.answer ?? drafts?.[key]} />
           </article>
         ))}
         {hasMore && <button onClick={loadMore}>Load older</button>}
       </section>
-      <form action={submit((text) => call.post(text))}>
-        <input name="text" aria-label="Message" autoComplete="off" maxLength={2000} required />
-        <button>Send</button>
-        <button formAction={submit((text) => call.ask(text))}>Ask</button>
-      </form>
-    </main>
+      <MessageForm send={send} />
+    </>
   );
 }
 
-function Chat({ open }: { open: string }) {
-  const { view, call } = useView(app.users, me, "myChannels");
+const Failures = () =>
+  useFailures().map((failure, at) => (
+    <aside key={at} role="alert">
+      <p>
+        {failure.reason} {failure.text !== undefined && <q>{failure.text}</q>}
+      </p>
+      <button onClick={() => dismiss(failure)}>Dismiss</button>
+    </aside>
+  ));
+
+function join(channel: string): void {
+  location.hash = hashOf(channel);
+  attempt(app.channels.get(channel).call.join(), channel);
+}
+
+function Chat({ hash }: { hash: string }) {
+  const { view, call, status, error } = useView(app.users, me, "myChannels");
   if (view === null) return <main>This account is deleted.</main>;
+  const open = view?.find((name) => hashOf(name) === hash);
+  const hint = view?.length
+    ? "Choose one of your channels, or join another."
+    : "Join a channel, such as “general”. Any new name starts one.";
   return (
     <>
       <nav>
@@ -63,25 +83,30 @@ function Chat({ open }: { open: string }) {
         {view?.map((name) => (
           <ChannelLink key={name} name={name} isOpen={name === open} />
         ))}
-        <form action={submit((name) => app.channels.get((location.hash = name)).call.join())}>
-          <input name="channel" placeholder="Join a channel" pattern="\w{1,20}" required />
-        </form>
-        <button onClick={() => confirm("Delete all?") && call.deleteAccount().catch(tell)}>Delete me</button>
+        <NameForm label="Join a channel" button="Join" choose={join} />
+        <button onClick={() => confirm("Delete all?") && attempt(call.deleteAccount())}>Delete me</button>
       </nav>
-      {view?.includes(open) && <Channel key={open} name={open} />}
+      <main>
+        {status === "offline" && <aside role="status">Offline. What you send waits on this device.</aside>}
+        <Failures />
+        {open !== undefined ? (
+          <Channel key={open} name={open} />
+        ) : (
+          <p>{view === undefined ? (error?.message ?? "Connecting…") : hint}</p>
+        )}
+      </main>
     </>
   );
 }
 
+const logIn = (name: string): void => location.assign(`?${new URLSearchParams({ name })}`);
 const entrance = (
   <main>
     <h1>Who are you?</h1>
-    <form>
-      <input name="name" placeholder="Your name" pattern="\w{1,20}" required />
-    </form>
+    <NameForm label="Your name" button="Enter" initial={me} choose={logIn} />
   </main>
 );
 const root = createRoot(document.querySelector("#root")!);
-const show = () => root.render(me === "" ? entrance : <Chat open={location.hash.slice(1)} />);
+const show = () => root.render(NAME.test(me) ? <Chat hash={location.hash} /> : entrance);
 addEventListener("hashchange", show);
 show();

@@ -7,6 +7,7 @@ import type { Locator } from "playwright-core";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { MAX_BYTES } from "../../../examples/editor/protocol.ts";
 import type { ServerState } from "../../../examples/editor/site.ts";
+import { Link } from "../../../examples/likes/link.ts";
 import type { Books } from "../../../examples/shop/books.ts";
 import { Postgres } from "../../../examples/shop/postgres.ts";
 import { TestCluster, until } from "../../cluster/cluster.testkit.ts";
@@ -26,46 +27,87 @@ const example = (args: readonly string[], url = "") => startExample(args, join(d
 
 const enter = (input: Locator, text: string) => input.fill(text).then(() => input.press("Enter"));
 
-test.skipIf(lacks("chromium"))("the chat shows messages live, and what users type as text", async () => {
-  const run = example(["chat"]);
-  onTestFinished(async () => {
-    run.child.kill("SIGTERM");
-    await until(async () => run.code !== undefined, "the chat to end");
-    expect(run.code).toBe(0);
-    expect(run.output).toContain("stopped; the data stays");
-  });
-  const address = () => /the chat: (http:\S+)/.exec(run.output)?.[1];
-  await until(async () => address() !== undefined || run.code !== undefined, "the chat's address");
-  expect(run.output).toContain("3 nodes ready");
-  const browser = await launchChromium();
-  onTestFinished(() => browser.close());
-  const [ada, bob] = [await browser.newPage(), await browser.newPage()];
-  const faults = [ada, bob].map(watch);
-  for (const [name, tab] of Object.entries({ ada, bob })) {
-    tab.setDefaultTimeout(WAIT_LIMIT_MS);
-    await tab.goto(address()!);
-    await enter(tab.getByPlaceholder("Your name"), name);
-    for (const channel of ["news", name]) {
-      await enter(tab.getByPlaceholder("Join a channel"), channel);
-      await tab.getByRole("heading", { name: `#${channel}` }).waitFor();
+test.skipIf(lacks("chromium"))(
+  "the chat shows messages live, and loses nothing that users type",
+  async () => {
+    const run = example(["chat"]);
+    onTestFinished(async () => {
+      run.child.kill("SIGTERM");
+      await until(async () => run.code !== undefined, "the chat to end");
+      expect(run.code).toBe(0);
+      expect(run.output).toContain("stopped; the data stays");
+    });
+    const address = () => /the chat: (http:\S+)/.exec(run.output)?.[1];
+    await until(async () => address() !== undefined || run.code !== undefined, "the chat's address");
+    expect(run.output).toContain("3 nodes ready");
+    const browser = await launchChromium();
+    onTestFinished(() => browser.close());
+    const [ada, bob] = [await browser.newPage(), await browser.newPage()];
+    const faults = [ada, bob].map(watch);
+    for (const [name, tab] of Object.entries({ ada, bob })) {
+      tab.setDefaultTimeout(WAIT_LIMIT_MS);
+      await tab.goto(address()!);
+      await enter(tab.getByPlaceholder("Your name"), name);
+      for (const channel of ["news", name]) {
+        await enter(tab.getByPlaceholder("Join a channel"), channel);
+        await tab.getByRole("heading", { name: `#${channel}` }).waitFor();
+      }
     }
-  }
-  const markup = `<img src=x onerror="alert(1)"><script>alert(2)</script>`;
-  await ada.getByRole("link", { name: "#news" }).click();
-  await ada.getByRole("heading", { name: "#news" }).waitFor();
-  await enter(ada.getByLabel("Message"), markup);
-  await bob.getByRole("link", { name: "#news (1)" }).click();
-  expect(await bob.getByRole("article").textContent()).toBe(`ada ${markup}`);
-  await bob.getByLabel("Message").fill("What is that?");
-  await bob.getByRole("button", { name: "Ask" }).click();
-  await ada.getByText("your question has 3.").waitFor();
+    const markup = `<img src=x onerror="alert(1)"><script>alert(2)</script>`;
+    await ada.getByRole("link", { name: "#news" }).click();
+    await ada.getByRole("heading", { name: "#news" }).waitFor();
+    await enter(ada.getByLabel("Message"), markup);
+    await bob.getByRole("link", { name: "#news (1)" }).click();
+    expect(await bob.getByRole("article").textContent()).toBe(`ada ${markup}`);
+    await bob.getByLabel("Message").fill("What is that?");
+    await bob.getByRole("button", { name: "Ask" }).click();
+    await ada.getByText("your question has 3.").waitFor();
 
-  ada.once("dialog", (dialog) => void dialog.accept());
-  await ada.getByRole("button", { name: "Delete me" }).click();
-  await ada.getByText("This account is deleted.").waitFor();
-  await bob.getByText(markup).waitFor({ state: "detached" });
-  expect(faults.flat()).toEqual([]);
-});
+    // José is on a phone, behind a link that can be cut.
+    let isCut = false;
+    const link = await Link.open(() => isCut);
+    onTestFinished(() => link.close());
+    const { host, port } = link.route({ host: "127.0.0.1", port: Number(new URL(address()!).port) });
+    const phone = await browser.newPage({ viewport: { width: 360, height: 640 } });
+    faults.push(watch(phone));
+    phone.setDefaultTimeout(WAIT_LIMIT_MS);
+    await phone.goto(`http://${host}:${port}/?name=no%20spaces`);
+    await phone.getByText(/^A name has/).waitFor();
+    await enter(phone.getByPlaceholder("Your name"), "Jose\u0301");
+    await phone.getByText("Join a channel, such as").waitFor();
+    await enter(phone.getByPlaceholder("Join a channel"), "#café");
+    const box = phone.getByLabel("Message");
+    expect((await box.boundingBox())!.width).toBeGreaterThan(160);
+
+    // Nothing that he types is lost or doubled, however fast he is.
+    const lines = Array.from({ length: 10 }, (_, at) => `line ${at}`);
+    const shown = async () => (await phone.getByRole("article").allTextContents()).reverse();
+    await box.pressSequentially(`${lines.join("\n")}\nonce`);
+    await phone.getByRole("button", { name: "Send" }).dblclick();
+    const sent = [...lines, "once"].map((text) => `José ${text}`);
+    await expect.poll(shown).toEqual(sent);
+
+    isCut = true;
+    link.update();
+    await phone.getByText("Offline.").waitFor();
+    await enter(box, "later");
+    await expect.poll(shown).toEqual([...sent, "José later Sending…"]);
+    // These wait behind it, and the second is refused, since only members may post.
+    await phone.getByRole("button", { name: "Leave" }).click();
+    await enter(box, "too late");
+    isCut = false;
+    link.update();
+    await phone.getByRole("alert").getByText("too late").waitFor();
+    await enter(phone.getByPlaceholder("Join a channel"), "café");
+    await expect.poll(shown).toEqual([...sent, "José later"]);
+
+    ada.once("dialog", (dialog) => void dialog.accept());
+    await ada.getByRole("button", { name: "Delete me" }).click();
+    await ada.getByText("This account is deleted.").waitFor();
+    await bob.getByText(markup).waitFor({ state: "detached" });
+    expect(faults.flat()).toEqual([]);
+  },
+);
 
 test.skipIf(lacksPostgres())(
   "the shop's books balance after every kind of kill, and show a double charge",
