@@ -180,7 +180,7 @@ function page(results: ReturnType<typeof measure>): string {
   ]);
   return `# Meshes of 10, 100 and 1,000 nodes
 
-This experiment measures how the options in [Meshes and zones](../docs/operating/meshes.md) affect connections,
+This experiment measures how the options in [Meshes](../docs/operating/regions.md#meshes) affect connections,
 hops and failure detection. \`npm run experiments mesh\` regenerates this page.
 
 The cluster runs in virtual time, and a message takes 0.2 to 0.5 ms per hop. There are as many shards as

@@ -125,7 +125,7 @@ export function render({ calls, reads }: ReturnType<typeof measure>): Rendered {
   const page = `# Two regions, ${2 * ONE_WAY_MS} ms apart
 
 This experiment measures how much latency a client saves by naming
-[its zone](../docs/operating/meshes.md#the-closest-node). \`npm run experiments regions\` regenerates this page.
+[its zone](../docs/operating/regions.md#the-closest-node). \`npm run experiments regions\` regenerates this page.
 
 Complete nodes and typed clients run in virtual time. The east has three nodes. The west has two nodes, a
 proxy and the clients. A round trip takes ${2 * ONE_WAY_MS} ms between the regions and ${2 * NEAR_MS} ms

@@ -98,7 +98,7 @@ Three complete nodes run in the simulator, with one shard whose leader does not 
 active shard is the first member of its view, which is also the sequencer if there is one. The client is at
 the leader's node, unless the row says otherwise. It sends ${WRITES} writes, ${writeEvery} ms apart, whether
 or not earlier ones have been answered. A node that stays slow would normally
-[give way](../docs/operating/slow-nodes.md) within seconds. Here it does not, so that only the protocols are compared.
+[give way](../docs/operating/disks.md#slow-nodes) within seconds. Here it does not, so that only the protocols are compared.
 
 A message takes ${oneWay.delayMin} to ${oneWay.delayMax} ms. A sync takes ${sync.min} to ${sync.max} ms, or
 ${slowSync} ms on the slow disk. A stall stops a whole process for ${stall} ms. The time between stalls is

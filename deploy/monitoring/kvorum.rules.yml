@@ -332,7 +332,7 @@ groups:
         annotations:
           summary: The event loop of {{ $labels.instance }} runs {{ $value | humanizeDuration }} late.
           description: >-
-            Check the machine's CPU, the container's CPU limit and `SLOWLOG GET`. docs/operating/processes.md shows how to
+            Check the machine's CPU, the container's CPU limit and `SLOWLOG GET`. docs/operating/scaling.md shows how to
             use more cores.
 
       - alert: KvorumCpuThrottled

@@ -19,7 +19,7 @@ Every error says whether it is **definite**:
 - **Indefinite**: the operation may have taken effect, or may still do so. Read the key to find out, or repeat
   the request with the same idempotency key. Do not report such an outcome as a failure.
 
-Ask the error itself, since [a write to a damaged key](../operating/damage.md#miscounted-collections) is indefinite
+Ask the error itself, since [a write to a damaged key](../operating/disks.md#miscounted-collections) is indefinite
 although its code is not.
 
 Each interface reports errors in its own form:

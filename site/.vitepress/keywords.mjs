@@ -63,35 +63,32 @@ export const KEYWORDS = {
   "guides/timers": `cron, schedule, periodic recurring task, daily nightly hourly, delay, reminder alarm`,
   "guides/transactions": `change several keys atomically, all or nothing, acid, rollback`,
 
-  "operating/backups": `save a nightly daily copy, snapshot dump, protect against mistakes disaster`,
-  "operating/backup-storage": `bucket, offsite, cloud, archive`,
+  "operating/backups": `save a nightly daily copy, snapshot dump, protect against mistakes disaster, bucket, offsite,
+    cloud, archive`,
   "operating/restoring": `undo, deleted by accident mistake, recover data, go back to an earlier state, disaster`,
   "operating/clusters": `restart nodes one by one, rolling, patch, add remove replace a broken node, crashed node
     recovers, new ip address, too much memory, oom, clock skew ntp, refuses to start, see list nodes and leaders`,
   "operating/console": `web ui, admin panel, gui, browse keys`,
-  "operating/damage": `damaged files, checksum, bit rot, power loss, check verify that replicas hold the same data`,
   "operating/deploying": `install set up in production, big size of nodes, hardware cpu memory, container, firewall,
     service starts automatically at boot`,
-  "operating/disks": `hard drive ssd storage volume, full, run out of space, failed broken, io error`,
+  "operating/disks": `hard drive ssd storage volume, full, run out of space, failed broken, io error, sluggish lagging
+    overloaded node holds up the rest, straggler, gray failure, latency spikes, damaged files, checksum, bit rot, power
+    loss, check verify that replicas hold the same data`,
   "operating/import-export": `migrate move copy data from redis, dump to a json file, load seed, clone production for
     a test environment`,
-  "operating/in-sync": `follower lags behind, dropped excluded replica, isr`,
   "operating/load-testing": `benchmark, stress test, requests per second, capacity, how fast`,
-  "operating/migration": `switch convert an existing keyspace to a different protocol`,
+  "operating/keyspaces": `switch convert an existing keyspace to a different protocol`,
   "operating/monitoring": `notified paged when something is wrong, alarm, dashboard, healthy status, observability`,
-  "operating/processes": `all cpu cores, multi-core, threads, vertical`,
   "operating/quarantine": `poison pill, bad request crashes every node, crash loop`,
   "operating/recovery": `cluster crashed stuck unavailable, quorum majority lost, most nodes gone for good, no leader,
-    emergency, troubleshoot, requests fail or time out`,
+    emergency, troubleshoot, requests fail or time out, follower lags behind, dropped excluded replica, isr`,
   "operating/regions": `survive the crash of a whole region, geo, continent country, far away users, latency, data
     residency, keep data in the eu, wan, main site lost, disaster failover`,
-  "operating/resharding": `more fewer shards, split a hot busy large keyspace, repartition`,
   "operating/scaling": `add more nodes, grow shrink, scale out, horizontal, rebalance, replication factor, drain,
-    crashed node, planned maintenance, from one node to three`,
+    crashed node, planned maintenance, from one node to three, more fewer shards, split a hot busy large keyspace,
+    repartition, all cpu cores, multi-core, threads, vertical`,
   "operating/security": `encrypt traffic connections, certificates renew rotate, password forgot reset, access control
     permissions acl, read-only user, keep strangers attackers out, create an account, tls expired`,
-  "operating/slow-nodes": `sluggish lagging overloaded node holds up the rest, straggler, gray failure, latency
-    spikes`,
   "operating/upgrades": `update install a new version release, zero downtime, rolling, rollback to the previous
     version, old and new side by side`,
 };

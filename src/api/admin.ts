@@ -115,7 +115,7 @@ export interface RepairOrder {
 export interface KeyFinding {
   /** Quotes, backslashes and bytes that are not printable ASCII are written as `\xNN`. */
   readonly key: string;
-  /** The first four still need a repair. See "Repairing keys" in docs/operating/damage.md. */
+  /** The first four still need a repair. See "Repairing keys" in docs/operating/disks.md. */
   readonly state:
     | "differs"
     | "damaged"

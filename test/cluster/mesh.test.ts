@@ -1,4 +1,4 @@
-/** docs/operating/meshes.md on real processes. */
+/** docs/operating/regions.md on real processes. */
 import { readFileSync } from "node:fs";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -63,7 +63,7 @@ test("a client that knows only the proxy creates its keyspace there, and is told
 });
 
 test("increments through a subset and a proxy count once while a node is killed", async () => {
-  expect(readFileSync(new URL("../../docs/operating/meshes.md", import.meta.url), "utf8")).toContain(
+  expect(readFileSync(new URL("../../docs/operating/regions.md", import.meta.url), "utf8")).toContain(
     'mesh: "subset", subsetSize: 2, clientIndex: 7',
   );
   const clients = [

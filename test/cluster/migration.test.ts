@@ -1,11 +1,11 @@
-/** The commands of docs/operating/migration.md, on a real process. */
+/** The commands of docs/operating/keyspaces.md, on a real process. */
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../src/cli/shared/context.testkit.ts";
 import { connect, counter } from "../../src/entries/client.ts";
 import { TestCluster } from "./cluster.testkit.ts";
 
-const page = readFileSync(new URL("../../docs/operating/migration.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/operating/keyspaces.md", import.meta.url), "utf8");
 
 test("the manual's migration commands work, and open typed clients keep working", async () => {
   const cluster = await TestCluster.create(1, { shards: 1 });

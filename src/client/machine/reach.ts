@@ -1,5 +1,5 @@
 /**
- * Restricts a client to a subset of nodes, or prefers those of its zone and region: docs/operating/meshes.md.
+ * Restricts a client to a subset of nodes, or prefers those of its zone and region: docs/operating/regions.md.
  *
  * A node that fails a call is *shunned* until it answers a probe, so that no call waits for a zone that is
  * down. Calls bypass a node that the cluster has found slow, but only for one that has answered this client: the slow

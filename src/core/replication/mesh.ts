@@ -1,4 +1,4 @@
-/** How clients and nodes connect: docs/operating/meshes.md. */
+/** How clients and nodes connect: docs/operating/regions.md. */
 export const MESHES = ["full", "subset", "proxy"] as const;
 
 export type Mesh = (typeof MESHES)[number];

@@ -313,7 +313,7 @@ const closedKeys = ({ shards }: ClusterView): Problem[] =>
     return critical(
       "keys-closed",
       `${shardsOf(keyspace, [shard])} has closed ${what} as damaged${which}`,
-      "Requests for closed keys fail until you run `kvorum verify --repair`. See docs/operating/damage.md.",
+      "Requests for closed keys fail until you run `kvorum verify --repair`. See docs/operating/disks.md.",
     );
   });
 

@@ -73,12 +73,12 @@ export interface NodeSettings {
   readonly weight?: number;
   /**
    * How the node connects. full: to every node. subset: to few, and to the others hop by hop. proxy: it holds
-   * no data and passes requests on. See docs/operating/meshes.md. Default: "full".
+   * no data and passes requests on. See docs/operating/regions.md. Default: "full".
    */
   readonly mesh?: "full" | "subset" | "proxy";
   /**
    * Number of nodes on this machine. Each is a process with its own directory and ports; they share respPort.
-   * See docs/operating/processes.md. Default: 1.
+   * See docs/operating/scaling.md. Default: 1.
    */
   readonly processes?: number;
   /**

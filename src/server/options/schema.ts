@@ -111,7 +111,7 @@ export const schema = z.strictObject({
     .default("full")
     .register(info, {
       description:
-        "How the node connects. full: to every node. subset: to few, and to the others hop by hop. proxy: it holds no data and passes requests on. See docs/operating/meshes.md.",
+        "How the node connects. full: to every node. subset: to few, and to the others hop by hop. proxy: it holds no data and passes requests on. See docs/operating/regions.md.",
       expects: `one of ${MESHES.join(", ")}`,
       placeholder: "mesh",
     }),
@@ -120,7 +120,7 @@ export const schema = z.strictObject({
     1,
     256,
     "processes",
-    "Number of nodes on this machine. Each is a process with its own directory and ports; they share respPort. See docs/operating/processes.md.",
+    "Number of nodes on this machine. Each is a process with its own directory and ports; they share respPort. See docs/operating/scaling.md.",
   ),
   processPortStride: count(
     10,

@@ -114,7 +114,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
         context.stderr.write(`${shardText("the catalog", catalog, context.style)}\n`);
       const isCatalogWrong =
         catalog?.replicas.some(({ state }) => state === "wrong" || state === "differs") === true;
-      const section = '"Repairing keys" in docs/operating/damage.md';
+      const section = '"Repairing keys" in docs/operating/disks.md';
       needsRepair ||= damaged.length > 0 && unequal.length === 0;
       const advice =
         repair === undefined ? `Run \`kvorum verify --repair\`: see ${section}.` : `See ${section}.`;
@@ -133,7 +133,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
           ? advice
           : wrongNodes.size === 0 && !isCatalogWrong
             ? "Run it again when all nodes are up and have caught up: see `kvorum status`."
-            : "A node with a wrong replica checks its other shards, and then repairs itself: see `kvorum status` and docs/operating/damage.md.",
+            : "A node with a wrong replica checks its other shards, and then repairs itself: see `kvorum status` and docs/operating/disks.md.",
       );
     });
   addHelp(verify, [

@@ -1,6 +1,6 @@
 /**
  * A transport that reaches nodes to which it has no connection: by design in a subset mesh
- * (docs/operating/meshes.md), and in any mesh while a link is broken (bridges.ts). The rest of the node cannot
+ * (docs/operating/regions.md), and in any mesh while a link is broken (bridges.ts). The rest of the node cannot
  * tell, so requests keep their guarantees. Between connected nodes that do not both have `mesh: subset` it adds
  * nothing.
  *
