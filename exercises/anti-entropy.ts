@@ -13,6 +13,20 @@
  *
  * `hash` turns any JSON value into a number.
  *
+ * Hints beyond the chapter:
+ *
+ * - Pick peers at random, or take all in turn, since a fixed partner may be down. Pass on all that you have, whoever
+ *   wrote it.
+ * - Each hash travels with its place in the tree, so neither side has to remember the exchange.
+ * - The key alone determines its leaf, for example by its hash modulo a fixed number of leaves. If a sorted list were
+ *   cut into equal parts, one missing key would shift all later ones.
+ * - A leaf's hash covers keys and versions, sorted by key. The keys alone would hide an update, and in a sum of
+ *   versions, two differences can cancel out.
+ * - Build the tree at the start. After each change, also one from a peer, renew the hashes from that leaf up to the
+ *   root.
+ *
+ * To test your program:
+ *
  *     npm run exercise anti-entropy
  */
 import type { Setup, Step, Store } from "./runner/contract.ts";

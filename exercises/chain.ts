@@ -18,6 +18,15 @@
  *
  * To act later, return `{ type: "set-timer", timer: "again", min: 100, max: 100 }`.
  *
+ * Hints beyond the chapter:
+ *
+ * - Entries, acknowledgements and queries to the tail can be lost, so send them again until they are confirmed or
+ *   answered.
+ * - A new tail answers nothing until it has all that its predecessor had in the new view.
+ * - Every message carries the number of its view, so that a node can ignore a late one from an earlier chain.
+ *
+ * To test your program:
+ *
  *     npm run exercise chain
  */
 import type { NewView, Setup, Step, View } from "./runner/contract.ts";

@@ -7,6 +7,12 @@
  * within 5 s have a leader that stays. So one that crashes or is cut off is replaced, in a higher term. A timer fires
  * once, at a random time between its `min` and `max`; setting it again replaces it.
  *
+ * Hints beyond the chapter:
+ *
+ * - Count a vote only in the term for which it was given, and a duplicated vote only once.
+ *
+ * To test your program:
+ *
  *     npm run exercise election
  */
 import type { Effect, Setup, Step } from "./runner/contract.ts";

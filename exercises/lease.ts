@@ -20,6 +20,13 @@
  * No request needs a reply. To write to the disk, return `{ type: "persist", state }`, and find that state as `stored` in
  * the setup.
  *
+ * Hints beyond the chapter:
+ *
+ * - A grant can arrive late, so it names the request that it answers.
+ * - The grantor stores each grant before sending it, so that a crash cannot make it forget a lease.
+ *
+ * To test your program:
+ *
  *     npm run exercise lease
  */
 import type { NodeId, Setup, Step } from "./runner/contract.ts";

@@ -11,6 +11,17 @@
  * attempt fails. The effect `{ type: "set-timer", timer: "retry", min: 150, max: 300 }` brings the input
  * `{ type: "timer", timer: "retry" }` once, after 150 to 300 ms. Setting a timer again replaces it.
  *
+ * Hints beyond the chapter:
+ *
+ * - A proposer stores its counter on disk before it sends a ballot, and begins again above all ballots that it has
+ *   seen.
+ * - In both phases, an answer names its ballot. The proposer counts only the answers for its current ballot, and each
+ *   acceptor once.
+ * - A ballot has only one value, so promises that arrive after the proposer has sent it change nothing.
+ * - If accepting did not count as promising, a delayed accept with a lower ballot could replace the value.
+ *
+ * To test your program:
+ *
  *     npm run exercise paxos
  */
 import type { Effect, NodeId, Setup, Step } from "./runner/contract.ts";

@@ -17,6 +17,17 @@
  * To act later, return `{ type: "set-timer", timer: "again", min: 100, max: 100 }`. To write to the disk, return
  * `{ type: "persist", state }`, and find that state as `stored` in the setup.
  *
+ * Hints beyond the chapter:
+ *
+ * - Store, with the log, the view in which the replica got it. An old primary's log may be longer than the most recent
+ *   one, but its extra entries were never acknowledged, and are dropped.
+ * - A replica that learns of a view from a message persists it before answering, or a restart would let it obey the old
+ *   primary again.
+ * - The primary confirms its view with the backups before it answers a read. A confirmation names its read, since an
+ *   earlier one may predate a failover.
+ *
+ * To test your program:
+ *
  *     npm run exercise primary-backup
  */
 import type { Effect, NewView, Setup, Step, View } from "./runner/contract.ts";

@@ -7,6 +7,14 @@
  * Make the register linearizable: once a request is answered, no later read may show an older value. It must work
  * with any minority of the nodes down. Any two majorities share a node, and a node may send to itself.
  *
+ * Hints beyond the chapter:
+ *
+ * - A replica keeps the value with the highest version, and writes it to disk before it confirms.
+ * - Each phase repeats its messages until a majority has answered. An answer counts only for its request and its phase,
+ *   and only once for each replica.
+ *
+ * To test your program:
+ *
  *     npm run exercise register
  */
 import type { Effect, Setup, Step } from "./runner/contract.ts";

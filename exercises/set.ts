@@ -7,6 +7,13 @@
  * Once the network works, all nodes must have the same elements within 10 s. A remove takes away the adds that its
  * node has seen, and no others: an element can be added again, and an add wins against a remove that did not see it.
  *
+ * Hints beyond the chapter:
+ *
+ * - A replica stores new tags and marks on disk before it answers the client, and keeps sending its state to the
+ *   others.
+ *
+ * To test your program:
+ *
  *     npm run exercise set
  */
 import type { Effect, Setup, Step } from "./runner/contract.ts";

@@ -15,6 +15,19 @@
  * To act later, return `{ type: "set-timer", timer: "again", min: 200, max: 200 }`. To write to the disk, return
  * `{ type: "persist", state }`, and find that state as `stored` in the setup.
  *
+ * Hints beyond the chapter:
+ *
+ * - Before the sequencer sends a number or a result, it writes the number and the request's id to its disk, with the
+ *   request or with the state after it. A repeated request gets the result of its first execution.
+ * - A snapshot travels with the number of its last request. Ignore one that is not ahead of the replica, since a
+ *   delayed one would undo requests.
+ * - A replica never computes the results of the requests that a snapshot skips. If its clients wait for those, it needs
+ *   them from another replica.
+ * - No gap tells a replica that it has missed the last request. So it reports its count to the sequencer at intervals,
+ *   and gets the missing requests or a snapshot in return.
+ *
+ * To test your program:
+ *
  *     npm run exercise state-machine
  */
 import type { Effect, Replica, Setup, Step } from "./runner/contract.ts";

@@ -12,6 +12,14 @@
  * All must have the same outcome. A commit needs every participant's yes, and follows from them if nothing fails.
  * Participants may wait for a coordinator that is down, but not more than 10 s for another participant.
  *
+ * Hints beyond the chapter:
+ *
+ * - A restarted coordinator aborts what it had not decided.
+ * - Suppose that A has voted yes, and asks for the outcome before B has voted. If A were told "abort", and B's yes then
+ *   led to a commit, only B would apply its part. So let A wait, or really decide to abort first.
+ *
+ * To test your program:
+ *
  *     npm run exercise two-phase-commit
  */
 import type { Effect, Setup, Step } from "./runner/contract.ts";

@@ -95,7 +95,7 @@ function gapOf(replication: Contention["replication"], fault: "kill" | "pause") 
 
 const page = (costs: string, gaps: string): string => `# What contention costs without a leader
 
-In a [\`paxos\` keyspace](../docs/concepts/paxos-registers.md) every replica can propose a change, and proposers of
+In a [\`paxos\` keyspace](../docs/concepts/choosing-a-protocol.md#paxos-registers) every replica can propose a change, and proposers of
 the same key invalidate each other's ballots. This experiment measures what that contention costs, and
 compares it with Raft. \`npm run experiments contention\` regenerates this page.
 

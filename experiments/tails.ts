@@ -108,14 +108,14 @@ because it sends more messages.
 ## Results
 
 Each cell gives the latency of a write in milliseconds, as p50 / p99 / p99.9. The columns are \`raft\` and
-each combination of \`--answer\` and \`--order\` in [active replication](../docs/concepts/active-replication.md).
+each combination of \`--answer\` and \`--order\` in [active replication](../docs/concepts/choosing-a-protocol.md#active-replication).
 
 ${table(["", ...Object.keys(PROTOCOLS)], rows)}
 
 ![Latency of writes while one replica stalls](tails.svg)
 
 - **Another replica stalls.** Active replication has already sent the write to all replicas, and uses the
-  answers that arrive first. Raft [defers one follower](../docs/concepts/replication.md#the-path-of-a-write), and must
+  answers that arrive first. Raft [defers one follower](../docs/course/raft.md#when-is-an-entry-committed), and must
   turn to that follower when the other one stalls.
 - **The leader stalls.** A stalled sequencer delays every write, just as Raft's leader does. Agreed priorities
   need only a majority, and any majority will do.

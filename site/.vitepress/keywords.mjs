@@ -38,11 +38,10 @@ export const KEYWORDS = {
   "course/exercises": `homework assignment practice, implement a protocol myself, graded`,
 
   "concepts/choosing-a-protocol": `choose best right replication for my data, compare, pros cons, trade-off,
-    guarantees`,
-  "concepts/conflicts": `concurrent writes to the same key, who wins, last write wins, overwrite, multi-value,
+    guarantees,
+    leader crashes fails, new leader, failover time, how a write is stored, acknowledged durable`,
+  "concepts/merging": `concurrent writes to the same key, who wins, last write wins, overwrite, multi-value,
     resolve`,
-  "concepts/replication": `leader crashes fails, new leader, failover time, how a write is stored, acknowledged
-    durable`,
   "concepts/trust": `reliable safe mature, production ready, tested, proof, jepsen, chaos`,
 
   "guides/caching": `cache full, evict old keys, lru lfu, memory size limit`,

@@ -143,7 +143,7 @@ export const REPLICATIONS = ALL_REPLICATIONS.filter((name) => !isExternal(name))
 /**
  * How concurrent SETs of one key are resolved in merging keyspaces: keep the latest, all of them until a
  * later SET has seen them, the highest or the lowest. `timestamps` applies `latest` to set members too. See
- * docs/concepts/conflicts.md.
+ * docs/concepts/merging.md.
  */
 export const CONFLICTS = ["latest", "siblings", "max", "min", "timestamps"] as const;
 

@@ -1,4 +1,4 @@
-/** What docs/concepts/conflicts.md says about concurrent writes, case by case. */
+/** What docs/concepts/merging.md says about concurrent writes, case by case. */
 import { expect, test } from "vitest";
 import type { Plain } from "../data.testkit.ts";
 import { REMOVAL_KEPT_MS } from "./lattices/index.ts";

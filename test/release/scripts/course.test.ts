@@ -22,22 +22,19 @@ const consolesOf = (chapter: string): readonly string[] =>
 /** The comments behind commands, which the course's first page explains. */
 const COMMENTS = ["a moment later", "roughly", "or higher", "fails", "keeps running"];
 
-test("each command in the list of techniques is run by the chapter that it links to", () => {
-  const links = [...pageOf("techniques").matchAll(/\[`(.+?)`\]\(([\w-]+)\.md#/g)];
+test("each command in the list of chapters is run by the chapter that it links to", () => {
+  const links = [...pageOf("README").matchAll(/\[`(.+?)`\]\(([\w-]+)\.md#/g)];
   expect(new Set(links.map(([, , id]) => id))).toEqual(new Set(CHAPTERS.map(({ id }) => id)));
   const missing = links.filter(([, command, id]) => !consolesOf(id!).join().includes(command!));
   expect(missing.map(([link]) => link)).toEqual([]);
 });
 
-test.each([...CHAPTERS, { id: "techniques" }])(
-  "$id names only sources and experiments that exist",
-  ({ id }) => {
-    const named = [...pageOf(id).matchAll(/`(src\/\S+)`|`npm run experiments (\w+)`/g)];
-    const paths = named.map(([, source, experiment]) => source ?? `experiments/results/${experiment}.json`);
-    expect(paths).not.toEqual([]);
-    expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
-  },
-);
+test.each([...CHAPTERS, { id: "README" }])("$id names only sources and experiments that exist", ({ id }) => {
+  const named = [...pageOf(id).matchAll(/`(src\/\S+)`|`npm run experiments (\w+)`/g)];
+  const paths = named.map(([, source, experiment]) => source ?? `experiments/results/${experiment}.json`);
+  expect(paths).not.toEqual([]);
+  expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+});
 
 describe.skipIf(lacks("redis-cli"))("on a new cluster", () => {
   test("every chapter has commands", () => {

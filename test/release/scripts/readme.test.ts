@@ -32,8 +32,7 @@ const TUTORIAL = "\n## Tutorial: kill nodes during transactions\n";
 const PAGES = [
   "README.md",
   "docs/concepts/choosing-a-protocol.md",
-  "docs/concepts/active-replication.md",
-  "docs/concepts/paxos-registers.md",
+  "docs/concepts/merging.md",
   "docs/guides/redis.md",
   "docs/guides/channels.md",
   "docs/guides/transactions.md",
