@@ -1,4 +1,4 @@
-/** `npm run long-run`: checks that nodes and object servers level off under memory limits (docs/internals/testing.md). */
+/** `npm run long-run`: checks that nodes and object servers level off under memory limits (test/README.md). */
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { ensure, ROOT } from "./ensure.mjs";

@@ -1,4 +1,4 @@
-/** `npm run machine`: tries systemd, power cuts and Docker in an emulated machine (docs/internals/testing.md). */
+/** `npm run machine`: tries systemd, power cuts and Docker in an emulated machine (test/README.md). */
 import { ensure, ROOT } from "./ensure.mjs";
 
 ensure();

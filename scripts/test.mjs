@@ -1,5 +1,5 @@
 /**
- * Runs checks and tests (docs/internals/testing.md). Every step runs, also after one that failed.
+ * Runs checks and tests (test/README.md). Every step runs, also after one that failed.
  *
  *   npm test                      the gate: types, lint, format, the quick unit tests and simulations, a real cluster
  *   npm test -- src/io/storage    with any argument for vitest: those checks, and all files that match

@@ -1,4 +1,4 @@
-# CI for each change, and the soak each night or on request (docs/internals/testing.md).
+# CI for each change, and the soak each night or on request (test/README.md).
 name: Tests
 
 on:

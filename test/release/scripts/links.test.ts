@@ -117,7 +117,8 @@ describe("outside the manual", () => {
 
   test("every page and heading that a message or a comment names exists", () => {
     // A heading is named by its anchor, or in quotes before or after the page.
-    const mention = /(?:"([^"\n]+)" (?:in|of) )?\b(docs\/[\w/-]+\.md)(?:#([\w-]+)|, "([^"\n]+)"\))?/g;
+    const mention =
+      /(?:"([^"\n]+)" (?:in|of) )?(?<![\w/-])(?:\.\.\/)*((?:docs|src|test)\/[\w/-]+\.md)(?:#([\w-]+)|, "([^"\n]+)"\))?/g;
     const named = files.flatMap((file) =>
       [...textOf(file).matchAll(mention)].map(([, before, page, anchor, after]) => {
         const title = before ?? after;

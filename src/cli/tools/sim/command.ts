@@ -134,7 +134,7 @@ export function defineSim(sim: Command, context: CliContext): void {
     .option("--readers <mode>", "fixed or changing: two of five nodes are distant, and hold read replicas")
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")
     .option("--mesh <mesh>", "full, subset or proxy: how nodes and typed clients connect, in three zones")
-    // For the commands that replay a failure, and for work on the transport: docs/internals/simulator.md.
+    // For the commands that replay a failure, and for work on the transport: src/sim/README.md.
     .addOption(new Option("--link <link>").hideHelp())
     .option("--jobs <count>", "simulations side by side (default: one for each core)")
     .option("--no-shrink", "do not look for a shorter reproduction of a failure")
@@ -372,7 +372,7 @@ async function fail(report: Report, flags: SimFlags, context: CliContext): Promi
   }
   throw new CliError(
     `Seed ${report.options.seed} failed.`,
-    "The command above plays it again; docs/internals/simulator.md says how to read it.",
+    "The command above plays it again; src/sim/README.md in the repository says how to read it.",
     EXIT.failed,
   );
 }
