@@ -26,6 +26,12 @@ if (name === undefined || !examples.includes(name))
 ensure();
 const { isFree } = await import("../dist/cli/shared/launch/free-ports.js");
 const { HOST, nodeLayout } = await import("../dist/cli/shared/launch/layout.js");
+if (process.env.PORT !== undefined) {
+  const { PORT } = process.env;
+  if (!/^\d+$/.test(PORT) || Number(PORT) > 65_535)
+    fail(`PORT is "${PORT}", which is no port`, "Set it to a number up to 65535, or unset it.");
+  if (!(await isFree(Number(PORT)))) fail(`the port ${PORT} is in use`, "Set PORT to another, or unset it.");
+}
 const tsc = toolCommand(ROOT, "tsc", ["-p", "tsconfig.examples.json"]);
 if (spawnSync(...tsc, { cwd: ROOT, stdio: "inherit" }).status !== 0)
   fail("the examples do not compile", "The compiler's lines above say where.");

@@ -80,9 +80,10 @@ function defineRoutes(site: FastifyInstance, parts: Parts): void {
   const events = new EventStreams(site);
   allowSiblings(site);
 
-  /** `cutOff`: numbers of front ends; null: the cluster is not ours, so that we cannot cut it. */
+  /** `number`: of this front end. `cutOff`: numbers of front ends; null: the cluster is not ours, so that we cannot cut it. */
   site.get("/api/front-ends", async () => ({
     frontEnds: frontEnds(),
+    number,
     replication,
     cutOff: typeof cluster === "string" ? null : cluster.cutOff,
   }));

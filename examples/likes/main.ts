@@ -3,11 +3,19 @@ import { parseArgs } from "node:util";
 import { closeOnSignal, settings } from "../web/run.ts";
 import { Cluster } from "./cluster.ts";
 import { FrontEnd } from "./front-end.ts";
-import { REPLICATION, replicationOf } from "./likes.ts";
+import { REPLICATION, type Replication, replicationOf } from "./likes.ts";
 
-const { values } = parseArgs({ options: { replication: { type: "string", default: REPLICATION } } });
-const replication = replicationOf(values.replication);
+function chosenReplication(): Replication {
+  try {
+    const { values } = parseArgs({ options: { replication: { type: "string", default: REPLICATION } } });
+    return replicationOf(values.replication);
+  } catch (error) {
+    console.error(`${(error as Error).message}\nUsage: npm run example likes -- --replication raft|gossip`);
+    return process.exit(1);
+  }
+}
 
+const replication = chosenReplication();
 const { port } = settings();
 const cluster = process.env["KVORUM_URL"] ?? (await Cluster.start());
 const frontEnds: FrontEnd[] = [];

@@ -137,6 +137,7 @@ describe.each<Replication>(["raft", "gossip"])(
     let cluster: Cluster;
     const frontEnds: FrontEnd[] = [];
     const at = (number: number): string => frontEnds[number - 1]!.address;
+    const addresses = (): string[] => frontEnds.map(({ address }) => address);
     const like = async (number: number, user: string) =>
       (await ask("POST", `${at(number)}/api/pages/home/likes`, { user }, `a-like-of-${user}`)).status;
     const users = async (number: number) =>
@@ -148,7 +149,7 @@ describe.each<Replication>(["raft", "gossip"])(
     beforeAll(async () => {
       cluster = await Cluster.start();
       for (let number = 1; number <= FRONT_ENDS; number++)
-        frontEnds.push(await FrontEnd.start({ cluster, replication, port: 0, number, frontEnds: () => [] }));
+        frontEnds.push(await FrontEnd.start({ cluster, replication, port: 0, number, frontEnds: addresses }));
     });
 
     afterAll(async () => {
@@ -176,6 +177,42 @@ describe.each<Replication>(["raft", "gossip"])(
       for (const number of [1, 2, 3])
         await until(async () => (await users(number)) === 4, `all likes at front end ${number}`);
     });
+
+    test.skipIf(replication !== "raft" || lacks("chromium"))(
+      "a cut-off page shows no counts, and its clicks wait in their order",
+      async () => {
+        const browser = await launchChromium();
+        onTestFinished(() => browser.close());
+        const page = await browser.newPage();
+        page.setDefaultTimeout(WAIT_LIMIT_MS);
+        const sent: string[] = [];
+        page.on("request", (request) => {
+          if (request.method() === "POST") sent.push(request.url().split("/").at(-1)!);
+        });
+        await page.goto(at(2).replace("127.0.0.1", "localhost"));
+        await page.locator("#users", { hasText: /\d/ }).waitFor();
+        const before = await page.locator("#users").textContent();
+        const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+
+        await page.getByLabel("You are").fill("<b>");
+        await press("Like");
+        await page.getByRole("alert").getByText("The click was refused.").waitFor();
+        await page.getByLabel("You are").fill("tara");
+
+        await page.getByLabel("cut off this front end").check();
+        await page.locator("#sides li", { hasText: /this one.*cut off/ }).waitFor();
+        await page.locator("#users-verdict", { hasText: "cannot tell" }).waitFor();
+        await press("Like");
+        await press("Take back");
+        await page.getByText("2 clicks wait").waitFor();
+        expect(sent).not.toContain("taken-back");
+
+        await page.getByLabel("cut off this front end").uncheck();
+        await expect.poll(() => page.locator("#log .done").count()).toBe(2);
+        await expect.poll(() => page.locator("#users").textContent()).toBe(before);
+        expect((await ask("GET", `${at(1)}/api/pages/home?user=tara`)).body).toMatchObject({ liked: false });
+      },
+    );
   },
 );
 
