@@ -16,9 +16,13 @@ const BOTS = ["Paxos", "Raft", "Gossip", "Quorum"];
 const HAND_SIZE = 5;
 const BOT_MS = 1100;
 const TURN_MS = 60_000;
-/** How long a bot waits for a player who has just left, and may be reloading or reconnecting. */
+/** How long a seat and its turn are kept for a player who has just left, and may be reloading or reconnecting. */
 const RETURN_MS = 10_000;
 const NEXT_ROUND_MS = 5000;
+/** While somebody is here, the alarm rings at least this often. */
+const TICK_MS = 1000;
+/** A longer time without a tick means that the table was down, or that nobody was here. */
+const PAUSE_MS = 3000;
 
 /** Not by `context().random`, which a player could predict. A simulation takes these numbers from its seed. */
 function shuffled(cards: readonly Card[]): Card[] {
@@ -38,6 +42,8 @@ export class Table {
   moves = 0;
   /** When the turn began, or the pause between two rounds. */
   turnBegan = 0;
+  /** When the table last looked at the clock. */
+  tickedAt = 0;
   isOver = false;
   news = "";
 
@@ -69,6 +75,8 @@ export class Table {
       pile: this.pile.slice(-4),
       suit: this.suit,
       turn: this.turn,
+      /** By the table's clock, so it stands still while the table is down. */
+      secondsLeft: Math.ceil((this._turnEnds() - this.tickedAt) / 1000),
       moves: this.moves,
       isOver: this.isOver,
       news: this.news,
@@ -78,8 +86,7 @@ export class Table {
   /** The gateway calls this for each page, and `leave` once for each `join`, even if it is killed. */
   join(visit: string): void {
     const { id, name } = context().caller as Player;
-    // The game rests while nobody is here.
-    if (this.players.size === 0) this.turnBegan = context().now;
+    this._tick();
     this.players.set(id, { name, visits: [...(this.players.get(id)?.visits ?? []), visit] });
     this._seatPlayers();
     if (this.pile.length === 0) this._deal();
@@ -89,14 +96,31 @@ export class Table {
     const { id } = context().caller!;
     const player = this.players.get(id);
     if (player === undefined) return;
+    this._tick();
     player.visits = player.visits.filter((each) => each !== visit);
     if (player.visits.length === 0) this.players.delete(id);
     for (const seat of this.seats) if (seat.owner === id) seat.leftAt = context().now;
     this._seatPlayers();
   }
 
-  /** Deals, or moves for a bot or for a player who takes too long. */
   onAlarm(): void {
+    this._tick();
+    this._seatPlayers();
+    if (context().now >= this._turnEnds()) this._moveOn();
+  }
+
+  /**
+   * An alarm that came due during an outage rings before the pages are back with their waiting moves. So after any
+   * pause, the turn begins again.
+   */
+  _tick(): void {
+    const { now } = context();
+    if (now - this.tickedAt > PAUSE_MS) this.turnBegan = now;
+    this.tickedAt = now;
+  }
+
+  /** Deals, or moves for a bot or for a player who takes too long. */
+  _moveOn(): void {
     if (this.isOver) return this._deal();
     const { hand } = this.seats[this.turn]!;
     const plain = hand.filter((card) => !isWild(card));
@@ -121,7 +145,9 @@ export class Table {
       const seat =
         this.seats.find(({ owner }) => owner === id) ??
         this.seats.find(({ owner }) => owner === "") ??
-        this.seats.find(({ owner }) => !this.players.has(owner));
+        this.seats.find(
+          ({ owner, leftAt }) => !this.players.has(owner) && context().now >= leftAt + RETURN_MS,
+        );
       if (seat !== undefined) seat.owner = id;
     }
     this._setAlarm();
@@ -168,15 +194,19 @@ export class Table {
     this.news = `${this._nameAt(this.turn)} ${news}`;
     this.turn = (this.turn + steps) % this.seats.length;
     this.moves++;
-    this.turnBegan = context().now;
+    this.turnBegan = this.tickedAt = context().now;
     this._setAlarm();
   }
 
-  _setAlarm(): void {
-    const { setAlarm } = servedContext();
+  _turnEnds(): number {
+    if (this.isOver) return this.turnBegan + NEXT_ROUND_MS;
     const { owner, leftAt } = this.seats[this.turn]!;
     const botMs = Math.max(BOT_MS, leftAt + RETURN_MS - this.turnBegan);
-    const turnMs = this.players.has(owner) ? TURN_MS : Math.min(TURN_MS, botMs);
-    setAlarm(this.players.size === 0 ? null : this.turnBegan + (this.isOver ? NEXT_ROUND_MS : turnMs));
+    return this.turnBegan + (this.players.has(owner) ? TURN_MS : Math.min(TURN_MS, botMs));
+  }
+
+  _setAlarm(): void {
+    const next = Math.min(this._turnEnds(), this.tickedAt + TICK_MS);
+    servedContext().setAlarm(this.players.size === 0 ? null : next);
   }
 }

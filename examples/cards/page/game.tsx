@@ -72,7 +72,10 @@ export function Game(): ReactNode {
             {at === view.me ? hand : <Backs count={cards} lifted={lifted} />}
             <h2>
               {name} <small>{at === view.me ? "you" : player === null && "bot"}</small>{" "}
-              {wins > 0 && `★ ${wins}`}
+              {wins > 0 && `★ ${wins} `}
+              {at === view.turn && player !== null && !view.isOver && (
+                <small role="timer">{view.secondsLeft} s</small>
+              )}
             </h2>
             {reaction && (
               <span key={reaction.time} className="reaction">

@@ -5,34 +5,77 @@ import { DECK } from "../../../examples/cards/rules.ts";
 import { Table } from "../../../examples/cards/table.ts";
 import { served } from "../../../src/entries/client.ts";
 import { gateway } from "../../../src/entries/gateway.ts";
-import { simulate } from "../../../src/entries/testing.ts";
+import { simulate, type Simulation } from "../../../src/entries/testing.ts";
 import { CALLERS, simulateTakeovers } from "../../features/objects/takeovers.testkit.ts";
 
-const keyspaces = { tables: served(Table, { shards: 1 }) };
+const keyspaces = { tables: served(Table, { shards: 1, schemas: { draw: z.tuple([z.int()]) } }) };
+
+async function sceneOf({ spawn, visit }: Simulation<typeof keyspaces>) {
+  const server = spawn("server", async (db) => {
+    await db.tables.serve();
+    return gateway(db, {
+      authenticate: ({ token }) => ({ id: token, name: token }),
+      objects: {
+        tables: {
+          allow: () => true,
+          expose: ["draw"],
+          view: "view",
+          presence: { show: ({ id }) => ({ id }), join: "join", leave: "leave" },
+        },
+      },
+    });
+  });
+  await server.ready();
+  const sit = async (tab: string, token: string) => {
+    const { page } = visit(tab, server, { token });
+    const table = page.tables.get("friday");
+    table.subscribe(() => undefined);
+    await table.read();
+    return { page, table };
+  };
+  return { server, sit };
+}
+
+const calm = { keyspaces, seed: 1, faults: [], nodes: 1 };
+
+test("a waiting tab gets the seat of a player who has left, and not of one who reloads", () =>
+  simulate(calm, async (sim) => {
+    const { sit } = await sceneOf(sim);
+    const ada = await sit("first", "ada");
+    for (const name of ["bob", "cleo", "dara"]) await sit(name, name);
+    const emil = await sit("fifth", "emil");
+    const { hand } = ada.table.view!;
+    ada.page.close();
+    await sim.sleep(8_000);
+    const again = await sit("reloaded", "ada");
+    await sim.sleep(15_000);
+    expect([again.table.view, emil.table.view]).toMatchObject([
+      { me: 0, hand },
+      { me: -1, hand: [] },
+    ]);
+    again.page.close();
+    await sim.sleep(15_000);
+    expect(emil.table.view!.me).toBe(0);
+  }));
+
+test.each([4_000, 30_000])("a move late in a turn counts after an outage of %i ms", (outageMs) =>
+  simulate(calm, async (sim) => {
+    const { server, sit } = await sceneOf(sim);
+    const { table } = await sit("first", "ada");
+    await sim.until("the turn is nearly over", () => table.view!.secondsLeft <= 5);
+    server.kill();
+    const move = table.call.draw(table.view!.moves);
+    await sim.sleep(outageMs);
+    server.restore();
+    await move;
+    expect(table.view!.hand).toHaveLength(6);
+  }),
+);
 
 test("a turn lasts a minute whoever joins or leaves, and a player who reloads keeps it", () =>
-  simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async ({ spawn, visit, sleep }) => {
-    const server = spawn("server", async (db) => {
-      await db.tables.serve();
-      return gateway(db, {
-        authenticate: ({ token }) => ({ id: token, name: token }),
-        objects: {
-          tables: {
-            allow: () => true,
-            view: "view",
-            presence: { show: ({ id }) => ({ id }), join: "join", leave: "leave" },
-          },
-        },
-      });
-    });
-    await server.ready();
-    const sit = async (tab: string, token: string) => {
-      const { page } = visit(tab, server, { token });
-      const table = page.tables.get("friday");
-      table.subscribe(() => undefined);
-      await table.read();
-      return { page, table };
-    };
+  simulate(calm, async (sim) => {
+    const { sleep } = sim;
+    const { sit } = await sceneOf(sim);
     const ada = await sit("first", "ada");
     await sleep(45_000);
     const bob = await sit("second", "bob");

@@ -238,6 +238,10 @@ test.skipIf(lacks("chromium"))("the card game hides hands, and keeps a move thro
     tab.evaluate(`[...document.querySelectorAll(".hand .card")].map((card) => card.ariaLabel)`);
   await ada.getByRole("button", { name: "😎" }).click();
   await bob.locator(".east .reaction").waitFor();
+  await bob.locator(".east").getByRole("timer").waitFor();
+  const hand = await handOf(ada);
+  await ada.reload();
+  await expect.poll(() => handOf(ada)).toEqual(hand);
 
   // The move waits in the tab until a server and a majority of nodes are back.
   await ada.getByRole("button", { name: "Kill everything" }).click();
@@ -252,6 +256,14 @@ test.skipIf(lacks("chromium"))("the card game hides hands, and keeps a move thro
   await bob.getByRole("button", { name: "Draw" }).click();
   await ada.locator(".news", { hasText: /^Gossip/ }).waitFor();
   expect(faults.flat()).toEqual([]);
+});
+
+test("a wrong flag is refused without a stack", async () => {
+  const run = example(["likes", "--replication", "paxos"]);
+  await until(async () => run.code !== undefined, "the answer");
+  expect(run.code).toBe(1);
+  expect(run.output).toContain("raft or gossip, not by paxos");
+  expect(run.output).not.toMatch(/^ +at /m);
 });
 
 test("an unknown example is refused with the list of available ones", async () => {
