@@ -4,7 +4,7 @@ import { type Database, list, set } from "kvorum/client";
 export interface Post {
   readonly author: string;
   readonly text: string;
-  /** Milliseconds since 1970, by the front end's clock. Replicas that read their own clocks would differ. */
+  /** Milliseconds since 1970, by its author's clock. Replicas that read their own clocks would differ. */
   readonly time: number;
 }
 
@@ -14,9 +14,9 @@ type Db = Database<typeof keyspaces>;
 
 const TIMELINE_POSTS = 50;
 
-/** The client repeats a write whose answer a dying replica took with it, and the post still appears once. */
-export async function publish(db: Db, author: string, text: string): Promise<void> {
-  await db.microblog.push("posts", { author, text, time: Date.now() });
+/** The page repeats a post under its `id` until it gets an answer, and the post still appears once. */
+export async function publish(db: Db, id: string, post: Post): Promise<void> {
+  await db.microblog.push("posts", post, { idempotencyKey: id });
 }
 
 /** Changes both users' sets in one transaction, so that "whom I follow" and "who follows me" always agree. */

@@ -18,8 +18,15 @@ const NAME = z
     /^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_ -]{0,39}$/u,
     "A name has 1 to 40 letters, digits, spaces, hyphens or underscores.",
   );
+/** The latest time that a `Date` can hold. */
+const MAX_TIME = 8.64e15;
 const USER = z.object({ user: NAME });
-const POST = USER.extend({ text: z.string().trim().min(1, "A post needs some text.").max(280) });
+const POST = USER.extend({
+  id: z.uuid(),
+  text: z.string().trim().min(1, "A post needs some text.").max(280),
+  // From the page, since a repetition must have the same arguments as the first attempt.
+  time: z.int().min(0).max(MAX_TIME),
+});
 const FOLLOW = USER.extend({ other: NAME, follows: z.boolean() });
 const FAULT = z.object({ action: z.enum(["kill", "restart"]), node: z.string().regex(/^n\d+$/) });
 
@@ -39,8 +46,8 @@ await readReplicas(); // Learns their names.
 const site = createReactSite(pageOf("microblog", import.meta.url));
 site.get("/api/home", ({ query }) => homeOf(db, parsed(USER, query).user));
 site.post("/api/posts", async ({ body }) => {
-  const { user, text } = parsed(POST, body);
-  await publish(db, user, text);
+  const { id, user, text, time } = parsed(POST, body);
+  await publish(db, id, { author: user, text, time });
   return {};
 });
 site.post("/api/follows", async ({ body }) => {

@@ -1,5 +1,5 @@
 /** The page. React shows whatever users type as text, never as markup. */
-import { useEffect, useState } from "react";
+import { useEffect, useRef, useState } from "react";
 import { createRoot } from "react-dom/client";
 import type { Home, Post } from "../blog.ts";
 import type { Replica } from "../replicas.ts";
@@ -7,6 +7,24 @@ import type { Replica } from "../replicas.ts";
 const CROWD = ["bob", "cleo", "dara", "emil", "fay"];
 const CLOCK = new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle: "medium" });
 const NEWEST_POSTS = 8;
+const RETRY_MS = 500;
+
+/** The front end has found fault with the request itself, so repeating it is of no use. */
+class Refusal extends Error {}
+
+interface NewPost {
+  readonly id: string;
+  readonly user: string;
+  readonly text: string;
+  readonly time: number;
+}
+
+const newPost = (user: string, text: string): NewPost => ({
+  id: crypto.randomUUID(),
+  user,
+  text,
+  time: Date.now(),
+});
 
 async function ask<T>(path: string, body?: object): Promise<T> {
   const request = {
@@ -14,16 +32,31 @@ async function ask<T>(path: string, body?: object): Promise<T> {
     headers: { "content-type": "application/json" },
     body: JSON.stringify(body),
   };
-  const answer = await (await fetch(`/api/${path}`, body && request)).json();
-  if (answer.error === undefined) return answer;
+  const response = await fetch(`/api/${path}`, body && request);
+  const answer = await response.json();
+  if (response.ok) return answer;
+  if (response.status < 500) throw new Refusal(answer.error.message);
   throw new Error(
     answer.error.message + (body && !answer.error.definite ? " It may still take effect." : ""),
   );
 }
 
-/** Asks twice a second. */
+/** A post that got no answer may have been stored or not, so it is repeated under its id. Throws a `Refusal`. */
+async function publish(post: NewPost, onDelay: (reason: string) => void): Promise<void> {
+  for (;;) {
+    try {
+      return await ask("posts", post);
+    } catch (error) {
+      if (error instanceof Refusal) throw error;
+      onDelay((error as Error).message);
+      await new Promise((resolve) => void setTimeout(resolve, RETRY_MS));
+    }
+  }
+}
+
+/** Asks twice a second. Never returns the answer for an earlier `path`. */
 function usePolled<T>(path: string): { value?: T; problem?: string } {
-  const [state, setState] = useState({});
+  const [state, setState] = useState<{ path?: string; value?: T; problem?: string }>({});
   useEffect(() => {
     let isShown = true;
     const poll = async (): Promise<void> => {
@@ -32,13 +65,13 @@ function usePolled<T>(path: string): { value?: T; problem?: string } {
         ({ message }: Error) => ({ problem: message }),
       );
       if (!isShown) return;
-      setState(next);
+      setState({ path, ...next });
       setTimeout(() => void poll(), 500);
     };
     void poll();
     return () => void (isShown = false);
   }, [path]);
-  return state;
+  return state.path === path ? state : {};
 }
 
 /** Newest first, each with its position in `posts`. */
@@ -74,7 +107,13 @@ function FaultButton({ isDown, act }: { isDown: boolean; act: () => Promise<bool
 function Microblog() {
   const [user, setUser] = useState("ada");
   const [draft, setDraft] = useState("");
-  const [isPosting, setPosting] = useState(false);
+  const [waiting, setWaiting] = useState<readonly NewPost[]>([]);
+  const [delay, setDelay] = useState("");
+  const lastPost = useRef(Promise.resolve());
+  useEffect(() => {
+    // A reload would lose the waiting posts.
+    onbeforeunload = waiting.length > 0 ? (event) => event.preventDefault() : null;
+  }, [waiting]);
   const [refusal, setRefusal] = useState("");
   const { value: home, problem } = usePolled<Home>(`home?${new URLSearchParams({ user })}`);
   const { value: cluster } = usePolled<{ replicas: Replica[]; verdict: string; canKill: boolean }>(
@@ -91,14 +130,27 @@ function Microblog() {
       return false;
     }
   };
-  const post = async (): Promise<void> => {
-    setPosting(true);
-    // The user may have begun the next post in the meantime.
-    if (await send("posts", { user, text: draft })) setDraft((typed) => (typed === draft ? "" : typed));
-    setPosting(false);
+  /** Lists `post` as waiting until it has an answer. It is sent once `turn` has resolved. */
+  const deliver = async (post: NewPost, turn?: Promise<void>): Promise<void> => {
+    setWaiting((all) => [...all, post]);
+    await turn;
+    try {
+      await publish(post, setDelay);
+    } catch (error) {
+      setRefusal((error as Error).message);
+      // The text returns to the box, before whatever the user has typed since.
+      setDraft((typed) => (typed === "" ? post.text : `${post.text} ${typed}`));
+    }
+    setWaiting((all) => all.filter((each) => each !== post));
+    setDelay("");
   };
-  const postAtOnce = (): void =>
-    CROWD.forEach((name) => void send("posts", { user: name, text: `Hello from ${name}!` }));
+  /** The user's own posts are sent one at a time, so that they keep their order. */
+  const post = (): void => {
+    setRefusal("");
+    setDraft("");
+    lastPost.current = deliver(newPost(user, draft), lastPost.current);
+  };
+  const postAtOnce = (): void => CROWD.forEach((name) => void deliver(newPost(name, `Hello from ${name}!`)));
   return (
     <main>
       <h1>Microblog</h1>
@@ -109,7 +161,7 @@ function Microblog() {
         onChange={() => setRefusal("")}
         onSubmit={(event) => {
           event.preventDefault();
-          void post();
+          post();
         }}
       >
         <label>
@@ -122,14 +174,23 @@ function Microblog() {
           placeholder="What is new?"
           autoComplete="off"
           maxLength={280}
-          required
         />
-        <button disabled={isPosting}>Post</button>
+        <button disabled={draft === ""}>Post</button>
         <button type="button" onClick={postAtOnce}>
           Five users post at once
         </button>
       </form>
       <p role="alert">{refusal || (problem && `Cannot read the timeline. ${problem}`)}</p>
+      {waiting.length > 0 && (
+        <section aria-label="Waiting">
+          {waiting.map(({ id, user: author, text }) => (
+            <p key={id}>
+              <b>{author}</b> {text} <small>Posting…</small>
+            </p>
+          ))}
+          {delay !== "" && <small>The page keeps trying, and no post will appear twice. {delay}</small>}
+        </section>
+      )}
       <div className="columns">
         <section aria-label="Timeline">
           <h2>My timeline</h2>

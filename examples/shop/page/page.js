@@ -81,15 +81,27 @@ async function refresh() {
   setTimeout(refresh, REFRESH_MS);
 }
 
+/** The keys of the orders that may or may not have been taken, by item. Ordering that item again repeats the order. */
+const unconfirmed = new Map();
+
+// The second click of a double click is no second order.
+byId("order").addEventListener("click", (event) => {
+  if (event.detail > 1 && event.target.closest("button") !== null) event.preventDefault();
+});
+
 byId("order").addEventListener("submit", async (event) => {
   event.preventDefault();
   byId("problem").textContent = "";
+  const item = byId("item").value;
+  const key = unconfirmed.get(item) ?? crypto.randomUUID();
+  unconfirmed.set(item, key);
   try {
     await ask("/api/orders", {
       method: "POST",
-      headers: { "content-type": "application/json", "idempotency-key": crypto.randomUUID() },
-      body: JSON.stringify({ item: byId("item").value, kill: event.submitter?.value || undefined }),
+      headers: { "content-type": "application/json", "idempotency-key": key },
+      body: JSON.stringify({ item, kill: event.submitter?.value || undefined }),
     });
+    unconfirmed.delete(item);
   } catch (error) {
     byId("problem").textContent = `The order was not confirmed: ${error.message}`;
   }

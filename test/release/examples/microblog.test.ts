@@ -44,7 +44,14 @@ test.skipIf(lacks("chromium"))("all replicas show the same posts, through a kill
   expect(await postsIn("Timeline")).toEqual([]);
   await page.getByLabel("bob").click();
   await expect.poll(() => postsIn("Timeline")).toEqual([expect.stringMatching(/^bob .*\d:\d\d.*from bob!$/)]);
+  // While the answer for a new name is on its way, the page does not show that for the old one.
+  const answer = Promise.withResolvers<void>();
+  await page.route("**/api/home?user=bob", (route) => answer.promise.then(() => route.continue()), {
+    times: 1,
+  });
   await page.getByLabel("You are").fill("bob");
+  expect(await postsIn("Timeline")).toEqual([]);
+  answer.resolve();
   await region("Followers").getByText("ada", { exact: true }).waitFor();
 
   const victim = (await page.locator(".sequencer").getAttribute("aria-label"))!;
@@ -82,6 +89,13 @@ test.skipIf(lacks("chromium"))("all replicas show the same posts, through a kill
     verdict: `Only ${victim} answers.`,
   });
 
+  // A post waits through all that follows, also when the name changes.
+  await post("Is anybody there?");
+  await region("Waiting").getByText("The page keeps trying").waitFor();
+  await page.getByLabel("You are").fill("bob");
+  expect(await page.getByPlaceholder("What is new?").inputValue()).toBe("");
+  await region("Waiting").getByText("Is anybody there?").waitFor();
+
   // After all have died, the first to return waits for a second, and no post is lost.
   await region(victim).getByRole("button", { name: "Kill" }).click();
   await page.getByText("No replica answers.").waitFor();
@@ -89,7 +103,9 @@ test.skipIf(lacks("chromium"))("all replicas show the same posts, through a kill
   await page.getByText(`${victim}: waiting`).waitFor();
   for (const name of others) await region(name).getByRole("button", { name: "Revive" }).click();
   await page.getByText("n1, n2 and n3 have the same posts in the same order.").waitFor();
-  for (const name of nodes) expect(await postsIn(name)).toEqual(posts);
+  await region("Waiting").waitFor({ state: "detached" });
+  for (const name of nodes)
+    await expect.poll(() => postsIn(name)).toEqual([expect.stringMatching(/^ada .*there\?$/), ...posts]);
 
   // A refused post stays in its box, and its error goes when the name is corrected.
   const box = page.getByPlaceholder("What is new?");
