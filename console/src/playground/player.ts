@@ -14,7 +14,7 @@ import {
 import { LESSONS } from "../../../src/sim/playground/lessons/lessons.ts";
 import { fulfils } from "../../../src/sim/playground/lessons/tasks.ts";
 import { rewind, Tutor } from "../../../src/sim/playground/lessons/tutor.ts";
-import type { LessonInfo, LessonView, Mark } from "../../../src/sim/playground/lessons/view.ts";
+import type { LessonInfo, LessonView, Mark, StepView } from "../../../src/sim/playground/lessons/view.ts";
 import { Playground } from "../../../src/sim/playground/playground.ts";
 import { linkTo, type Route } from "./route.ts";
 import { explain, shorten } from "./words.ts";
@@ -34,6 +34,8 @@ interface State extends Frame {
   readonly actions: readonly TimedAction[];
   readonly judgement: Judgement;
   readonly lesson: LessonView | null;
+  /** Where Undo leads; null at the start of a lesson. */
+  readonly undo: Mark | null;
   readonly playing: boolean;
   readonly settings: Settings;
   readonly notice: string | null;
@@ -133,8 +135,9 @@ export class Player {
         this.#playground.act(
           asked.includes(action) ? action : (asked.find((each) => fulfils(action, each)) ?? action),
         );
-      const phase = this.#lesson?.phase;
-      if (phase === "act") this.#halt();
+      const { phase, steps } = this.#lesson ?? {};
+      const isNextStep = phase === "watch" && steps?.length !== before?.steps.length;
+      if (phase === "act" || isNextStep) this.#halt();
       else if (this.#state.playing || (!reducedMotion.matches && (phase === "watch" || !this.#isHeld)))
         this.#start();
     });
@@ -144,7 +147,7 @@ export class Player {
   finishStep(): void {
     this.#command(() => {
       this.#tutor?.advance(this.#playground, LIMITS.duration - this.#playground.time);
-      if (this.#lesson?.phase !== "watch") this.#halt();
+      this.#halt();
     });
   }
 
@@ -179,6 +182,16 @@ export class Player {
     return this.#tutor?.view(this.#playground) ?? null;
   }
 
+  /** The start of the latest step in which something has happened. Waiting before a task is nothing to undo. */
+  get #undo(): Mark | null {
+    const { phase, steps = [] } = this.#lesson ?? {};
+    const { time, history } = this.#playground;
+    const taken = history.actions.filter(({ at }) => at <= time).length;
+    const hasBegun = ({ start, outcome }: StepView): boolean =>
+      start.actions < taken || (start.time < time && (outcome !== null || phase !== "act"));
+    return steps.findLast(hasBegun)?.start ?? null;
+  }
+
   get #speed(): number {
     const { settings, lesson, messages } = this.#state;
     if (settings.speed !== null) return settings.speed;
@@ -209,7 +222,8 @@ export class Player {
     if (playground.isOver)
       throw new PlaygroundError("This history has reached its limit. Go back, or start again.");
     if (this.#tutor === null) playground.advance(by);
-    else if (this.#tutor.advance(playground, by) && this.#lesson?.phase !== "watch") this.#halt();
+    // Every step waits for the visitor, who has to read it first.
+    else if (this.#tutor.advance(playground, by)) this.#halt();
     if (playground.time < this.#restAt || this.#lesson?.phase === "watch") return;
     this.#halt();
     this.#notice = `The clock has stopped after ${REST_AFTER_MS / 1000} seconds without an action. Press Play to go on.`;
@@ -279,6 +293,7 @@ export class Player {
       operations,
       judgement: operations === before?.operations ? before.judgement : this.#playground.judge(),
       lesson: this.#lesson,
+      undo: this.#undo,
       playing: this.#animation !== null,
       settings: this.#settings,
       notice: this.#notice,

@@ -22,6 +22,13 @@ export function setTheme(theme: Theme): void {
   system.dispatchEvent(new Event("change"));
 }
 
+// Another page of this origin has chosen: a second tab, or the manual around a lesson.
+addEventListener("storage", ({ key }) => {
+  if (key !== STORED) return;
+  restoreTheme();
+  system.dispatchEvent(new Event("change"));
+});
+
 function subscribe(changed: () => void): () => void {
   system.addEventListener("change", changed);
   return () => system.removeEventListener("change", changed);

@@ -70,7 +70,7 @@ export class PlaygroundClients {
         node,
         command: request.command,
         requestId,
-        ...given({ consistency: request.consistency, ack: request.ack }),
+        ...given({ consistency: request.consistency, quorum: request.quorum, ack: request.ack }),
         attempts: 0,
         invokedAt: this.#world.now,
         ...PENDING,

@@ -103,6 +103,7 @@ export interface OperationView {
   readonly requestId: boolean;
   /** Only if the request chose them. */
   readonly consistency?: Consistency;
+  readonly quorum?: number;
   readonly ack?: Ack;
   readonly attempts: number;
   readonly invokedAt: Millis;

@@ -30,7 +30,9 @@ test("a stale read contradicts only the write before it, and only from then on",
   expect(playground.judge()).toEqual({
     verdict: "violated",
     operations: [3, 4],
-    sentence: expect.stringContaining("Ann got OK for SET k1 new; after that Bob got v1 for GET k1."),
+    sentence: expect.stringMatching(
+      /Ann got OK for SET k1 new; after that Bob got v1 for GET k1\..* never promised here: a stale read/,
+    ),
   });
   playground.advance(-1);
   expect(playground.judge().verdict).toBe("linearizable");
@@ -56,6 +58,19 @@ test.each([
     expect(playground.judge().verdict).toBe(verdict);
   },
 );
+
+test.each([
+  [{ r: 3, w: 3, sloppy: false }, {}, "reads during a write can disagree"],
+  [{}, {}, "reads during a write can disagree"],
+  [{ r: 3, w: 3, sloppy: true }, {}, "in a sloppy quorum a read may miss"],
+  [{ r: 2, w: 3 }, {}, "with R = 2 and W = 3 of 5 replicas, a read may miss"],
+  [{ r: 3, w: 3 }, { quorum: 1 }, "with R = 1 and W = 3 of 5 replicas, a read may miss"],
+])("a quorum with %j, read with %j, names its own risk", (setup, choice, risk) => {
+  const playground = play("quorum", { nodes: 5, ...setup });
+  ask(playground, "n1", "SET x 1");
+  ask(playground, "n1", "GET x", choice);
+  expect(playground.judge().sentence).toContain(risk);
+});
 
 test("a retry without a request id has no guarantee, even if it did no harm", () => {
   const playground = play("raft");

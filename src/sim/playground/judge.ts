@@ -78,21 +78,46 @@ export function judge(operations: readonly OperationView[], setup: Setup): Judge
   for (const part of checked) {
     const culprits = contradictionIn(part, modelOf(part, initial, work));
     if (culprits === null) isDecided = false;
-    else if (culprits.length > 0)
-      return { verdict: "violated", sentence: explain(culprits), operations: culprits.map(({ id }) => id) };
+    else if (culprits.length > 0) {
+      const risk = riskIn(culprits, setup) ?? riskIn(part.seen, setup);
+      const sentence =
+        explain(culprits) + (risk === undefined ? "" : ` That was never promised here: ${risk}.`);
+      return { verdict: "violated", sentence, operations: culprits.map(({ id }) => id) };
+    }
   }
   if (!isDecided) return undecided("Too many operations overlap to try all their orders.");
   const single = "A single copy of the data could have given the same answers";
-  const [risk] = checked.flatMap((part) => part.seen).flatMap((operation) => riskOf(operation, setup) ?? []);
+  const [risk] = checked.flatMap((part) => riskIn(part.seen, setup) ?? []);
   return risk === undefined
     ? { verdict: "linearizable", sentence: `${single}.${note}`, operations: [] }
     : { verdict: "unpromised", sentence: `${single}, but ${risk}.${note}`, operations: [] };
 }
 
-/** Why an operation is not promised to be linearizable; null if it is. */
-function riskOf(operation: Seen, { protocol, answer, ack }: Setup): string | null {
+/** Why these operations are not promised to be linearizable; undefined if they are. */
+function riskIn(seen: readonly Seen[], setup: Setup): string | undefined {
+  if (setup.protocol === "quorum") return riskOfQuorum(seen, setup);
+  if (isMerging(setup.protocol))
+    return `in a ${setup.protocol} keyspace a read may miss an acknowledged write`;
+  return seen.flatMap((operation) => riskOf(operation, setup) ?? [])[0];
+}
+
+function riskOfQuorum(seen: readonly Seen[], { nodes, replicas = nodes, r, w, sloppy }: Setup): string {
+  const majority = Math.floor(replicas / 2) + 1;
+  const smallest = (isRead: boolean, usual = majority): number => {
+    const sizes = seen.filter(({ readOnly }) => readOnly === isRead).map(({ quorum = usual }) => quorum);
+    return sizes.length === 0 ? usual : Math.min(...sizes);
+  };
+  const [reads, writes] = [smallest(true, r), smallest(false, w)];
+  if (reads + writes <= replicas)
+    return `with R = ${reads} and W = ${writes} of ${replicas} replicas, a read may miss an acknowledged write`;
+  return sloppy === true
+    ? "in a sloppy quorum a read may miss a write that other nodes have taken for the replicas"
+    : "although the quorums overlap, reads during a write can disagree, and concurrent writes are merged instead of ordered";
+}
+
+/** For protocols that order their writes. Null if the operation is promised to be linearizable. */
+function riskOf(operation: Seen, { answer, ack }: Setup): string | null {
   const { readOnly, consistency = "linearizable", attempts, requestId } = operation;
-  if (isMerging(protocol)) return `in a ${protocol} keyspace a read may miss an acknowledged write`;
   if (readOnly)
     return consistency === "linearizable" ? null : `a ${consistency} read may miss an acknowledged write`;
   if ((operation.ack ?? ack) === "primary" || answer === "first")

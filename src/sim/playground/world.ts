@@ -20,7 +20,7 @@ import { bytesOf } from "./text.ts";
 export const MAX_VALUE_BYTES = 4096;
 const START_LIMIT_MS = 30_000;
 const NARRATED_LINES = 200;
-/** With more shards than this, idle ones quiesce as in production. */
+/** With more shards than this, idle ones quiesce as in production. Otherwise their heartbeats are there to be seen. */
 const SHARDS_AWAKE = 4;
 
 /** The keys k1, k2, … with the values v1, v2, … */
@@ -62,7 +62,7 @@ export class World {
       raft: {
         electionTimeoutMax: DEFAULT_TIMINGS.electionTimeoutMin + electionSpread,
         lease: setup.leases ?? DEFAULT_TIMINGS.lease,
-        ...(shards <= SHARDS_AWAKE && { sleepAfter: 3_600_000 }),
+        ...(shards <= SHARDS_AWAKE && { sleepAfter: Infinity }),
       },
       placement: { leadersFollowWrites: false },
       integrity: { compareEvery: 0 },
@@ -173,7 +173,8 @@ function keyspaceOf(setup: Setup): KeyspaceDeclaration {
     order,
     r,
     w,
-    sloppy,
+    // The first keyspace does not pass through `strictByDefault`, as those that users create do.
+    sloppy = protocol === "quorum" ? false : undefined,
   } = setup;
   const keyspace = {
     name: "default",

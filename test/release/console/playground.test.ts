@@ -99,6 +99,29 @@ test.each(extent({ gate: [0], soak: [...FRAMES.keys()] }))(
   },
 );
 
+test("each step waits to be read, a double click is one click, and Undo goes back step by step", async () => {
+  const page = await open(`${file}#lesson=raft`);
+  await page.setViewportSize(FRAMES[0]!);
+  await page.emulateMedia({ reducedMotion: "no-preference" });
+  const step = () => page.locator("[aria-current=step] > button").textContent();
+  await press(page, "Find out", "Crash the leader");
+  await button(page, "Watch").waitFor();
+  expect([await step(), await button(page, "Play").count()]).toEqual(["2", 1]);
+  await press(page, "Watch");
+  await button(page, "Write").waitFor();
+
+  await page.emulateMedia({ reducedMotion: "reduce" });
+  const skip = "Skip to the result";
+  await press(page, "Write", skip, skip, skip, "Restart n1");
+  await button(page, skip).dblclick();
+  await page.getByRole("heading", { name: "The answer" }).waitFor();
+  for (const expected of ["6", "5", "4", "3", "2", "1"]) {
+    await press(page, "Undo");
+    expect(await step()).toBe(expected);
+  }
+  expect(await button(page, "Undo").getAttribute("aria-disabled")).toBe("true");
+});
+
 test("the nodes on the stage have the colours of their points on the ring", async () => {
   const page = await open(`${file}#lesson=consistent-hashing`);
   await press(page, "Find out");
@@ -131,7 +154,7 @@ test("by keyboard on a phone: a one-way cut causes a stale read, which the check
   await press(page, "GET n");
   await seek(page, 200);
   const seen = await textOf(page, "What clients saw");
-  expect(seen).toContain("Not linearizable");
+  expect(seen).toMatch(/Not linearizable.*never promised here: in a gossip keyspace/);
   expect(await page.locator(".contradicts code").allTextContents()).toEqual([
     "SET n <u>ü</u> → OK",
     "GET n → (nil)",

@@ -3,7 +3,7 @@ import { type ReactNode, useEffect, useRef, useState } from "react";
 import { LESSONS } from "../../../../src/sim/playground/lessons/lessons.ts";
 import type { Conclusion, LessonInfo, LessonView } from "../../../../src/sim/playground/lessons/view.ts";
 import { Prose } from "../controls.tsx";
-import { type Player, type PlayerProps, usePlayer } from "../player.ts";
+import { type Player, type PlayerProps, reducedMotion, usePlayer } from "../player.ts";
 import { go, lessonLink } from "../route.ts";
 import { classes } from "../words.ts";
 
@@ -11,12 +11,15 @@ function wayOn(
   player: Player,
   info: LessonInfo,
   view: LessonView,
+  isPlaying: boolean,
 ): readonly [label: string, press: () => void] {
   switch (view.phase) {
     case "act":
       return [view.button, () => player.act(...view.actions)];
     case "watch":
-      return ["Skip to the result", () => player.finishStep()];
+      return isPlaying || reducedMotion.matches
+        ? ["Skip to the result", () => player.finishStep()]
+        : ["Watch", () => player.play()];
     case "strayed":
       return ["Back to the lesson", () => player.rewind(view.back)];
     case "done": {
@@ -30,6 +33,8 @@ function wayOn(
 
 export function LessonPanel({ player, info }: PlayerProps & { readonly info: LessonInfo }): ReactNode {
   const view = usePlayer(player, "lesson")!;
+  const isPlaying = usePlayer(player, "playing");
+  const undo = usePlayer(player, "undo");
   const [guess, setGuess] = useState<number | null>(null);
   const [hasStarted, setStarted] = useState(false);
   const text = useRef<HTMLDivElement>(null);
@@ -46,8 +51,7 @@ export function LessonPanel({ player, info }: PlayerProps & { readonly info: Les
     // On a phone it is the page that scrolls.
     if (view.phase !== "strayed") scrollTo(0, 0);
   }, [asks, outcomes, view.phase]);
-  const [label, press] = asks ? ["Find out", () => setStarted(true)] : wayOn(player, info, view);
-  const again = view.phase === "act" || view.phase === "done" ? done.at(-1) : view.steps.at(-1);
+  const [label, press] = asks ? ["Find out", () => setStarted(true)] : wayOn(player, info, view, isPlaying);
   return (
     <section className="lesson" aria-label="Lesson" data-phase={view.phase}>
       <div className="text stack" ref={text} tabIndex={0}>
@@ -96,10 +100,14 @@ export function LessonPanel({ player, info }: PlayerProps & { readonly info: Les
       </div>
       <footer>
         <progress aria-label="Steps done" max={info.steps} value={done.length} />
-        <button aria-disabled={again === undefined} onClick={() => again && player.rewind(again.start)}>
+        <button aria-disabled={undo === null} onClick={() => undo && player.rewind(undo)}>
           Undo
         </button>
-        <button className={classes("onward", view.phase !== "watch" && "primary")} onClick={press}>
+        <button
+          className={classes("onward", !(view.phase === "watch" && isPlaying) && "primary")}
+          // The button has another meaning after each click, so the second of a double click is ignored.
+          onClick={({ detail }) => detail < 2 && press()}
+        >
           <Prose text={label} />
         </button>
       </footer>

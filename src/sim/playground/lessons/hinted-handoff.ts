@@ -49,8 +49,12 @@ function* script(scene: Scene): Script {
       `The write succeeded. ${standIn} stood in and took the third copy, like a neighbour who accepts a parcel. Such a copy is called a hint.`,
   };
   yield {
-    text: `Restart ${absent}, and keep an eye on ${standIn}.`,
-    task: task(`Restart ${absent}`, { type: "restart", node: absent }),
+    text: `Restart ${absent}, and keep an eye on ${standIn}. Anti-entropy would also find what is missing, so have its \`compare\` messages lost from now on.`,
+    task: task(
+      `Restart ${absent}`,
+      { type: "intercept", label: "compare" },
+      { type: "restart", node: absent },
+    ),
     speed: "brisk",
     until: () => cart(absent) === "tea" && scene.replica(standIn) === undefined,
     shows: () => scene.sent({ type: "handover", from: standIn, to: absent }).length > 0,
@@ -63,10 +67,9 @@ function* script(scene: Scene): Script {
     outcome: () => `${standIn} is keeping \`${cart(standIn)}\` for ${absent}.`,
   };
   yield {
-    text: `This time the neighbour is out. Crash ${standIn}, and restart ${absent}. Anti-entropy would soon find what is missing, so have its \`compare\` messages lost as well.`,
+    text: `This time the neighbour is out. Crash ${standIn}, and restart ${absent}.`,
     task: task(
       `Crash ${standIn}, restart ${absent}`,
-      { type: "intercept", label: "compare" },
       { type: "crash", node: standIn },
       { type: "restart", node: absent },
     ),

@@ -210,6 +210,12 @@ describe.each(LESSONS)("$id", (lesson) => {
   });
 });
 
+it.each(["raft", "split-vote"])("%s shows the heartbeats that it speaks of, before any request", (id) => {
+  const { playground } = open(lessonOf(id));
+  playground.advance(200);
+  expect(playground.messages()).toContainEqual(expect.objectContaining({ type: "heartbeat", from: "n1" }));
+});
+
 it("has the chapters and lessons of the course, in its order", () => {
   const page = (name: string): string => readFileSync(`docs/course/${name}.md`, "utf8");
   const listed = [...page("README").matchAll(/^\d+\. \[(.+?)\]\((.+?)\.md\)/gm)];

@@ -46,6 +46,7 @@ function* script(scene: Scene): Script {
         `After ${counted(scene.sent({ type: "rumors" }).length, "telling")} in ${scene.elapsed} ms, every node that knows has lost interest. Nobody told ${listed(unaware())}.`,
     };
   } while (unaware().length === 0);
+  const rumorMs = scene.elapsed;
   const missed = unaware();
   const outsider = missed[0]!;
   const stale = request("Bob", outsider, "GET news");
@@ -68,7 +69,7 @@ function* script(scene: Scene): Script {
   };
   return {
     answer: 0,
-    explanation: `The more nodes know a rumor, the likelier a teller is to pick one of them and give up. This one missed ${missed.length} of ${scene.names.length} nodes on a perfect network. More persistent tellers would miss fewer, but waste more messages. Anti-entropy is slow, but it never stops, so it finds whoever is left. Rumors give you speed, and anti-entropy gives you certainty.`,
+    explanation: `The more nodes know a rumor, the likelier a teller is to pick one of them and give up. This one missed ${missed.length} of ${scene.names.length} nodes on a perfect network. More persistent tellers would miss fewer, but waste more messages. Anti-entropy has to wait for its next round, which may be seconds away, but it never stops, so it finds whoever is left. Here it took ${scene.elapsed} ms, and the rumor ${rumorMs} ms. Rumors give you speed, and anti-entropy gives you certainty.`,
     inPractice:
       "`gossip` keyspaces use both. This lesson made rumors easy to discourage: normally a node tells two peers per round, and gives up after two wasted rounds. Expect a write to reach the other replicas within milliseconds, but allow for seconds.",
     tryNext:

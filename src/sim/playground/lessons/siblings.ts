@@ -40,7 +40,7 @@ function* script(scene: Scene): Script {
       "Curry replaces the soup at n2, which knows nothing of pizza. The two writes are concurrent.",
   };
   yield {
-    text: "Heal the network, and wait for the nodes to compare their data.",
+    text: "Heal the network, and wait for the nodes to exchange their writes.",
     task: task("Heal the network", { type: "heal" }),
     speed: "fast",
     until: () => scene.hasConverged,
