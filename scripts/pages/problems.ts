@@ -6,13 +6,10 @@ const INTRODUCTION = `# Codes of health problems
 <!-- Written by \`npm run generate\` from src/node/report/problem-codes.ts. -->
 
 \`kvorum status\`, [\`kvorum doctor\`](../operating/recovery.md#doctor), the console and \`GET /v1/cluster/problems\`
-report what is wrong with a cluster, and the commands add notes.
-Each finding comes with advice for your case, and has one of the codes below.
-Use the codes in scripts and in \`kvorum doctor --ignore\`, since the texts can change.
+report each finding with advice and one of these codes. Use the codes in scripts, since the texts can change.
 
 A *critical* problem means that some data cannot be read or written, and makes the health \`unavailable\`. A
 *warning* makes it \`degraded\`. A *note* is about something that you may have chosen, and does not affect the health.
-The errors that single requests get have [their own codes](errors.md).
 `;
 
 export function problemPage(): string {
