@@ -401,6 +401,21 @@ describe("kvorum dev refuses", () => {
 });
 
 describe("--fresh", () => {
+  it("leaves alone the data of the starter's own nodes, beside which a cluster can start", async () => {
+    const files = ["development/log", "production/log", "admin.password", "reset"].map((file) =>
+      join(directory, file),
+    );
+    for (const file of files) {
+      mkdirSync(join(file, ".."), { recursive: true });
+      writeFileSync(file, "kept");
+    }
+    for (const more of [[], ["--fresh", "--base-port", String(basePort)]]) {
+      (await dev(...more)).signal("SIGINT");
+      expect(await running.pop()!.done).toBe(0);
+    }
+    expect(files.filter((file) => !existsSync(file))).toEqual([]);
+  });
+
   it("wipes what the cluster wrote, and nothing else", async () => {
     const first = await dev();
     first.signal("SIGINT");

@@ -15,6 +15,8 @@ const MARKER = "kvorum-dev.json";
 const FORMAT = 1;
 /** What `kvorum dev` and its nodes make. */
 const OURS = /^(n\d+(-removed-\d+)?|logs|peer\.key)$/;
+/** What a project of `kvorum init` keeps in the same default directory. A cluster may live beside it, and never deletes it. */
+const OF_STARTER = /^(development|production|admin\.password|reset)$/;
 
 export interface Marker {
   readonly format: typeof FORMAT;
@@ -59,7 +61,8 @@ export const DEFAULT_BASE_PORT = 7410;
 export function prepareDirectory(wanted: Wanted): Marker {
   const { directory } = wanted;
   const found = readMarker(directory);
-  if (found === null && existsSync(directory) && !isEmpty(directory)) {
+  const isForeign = (name: string): boolean => name !== SOCKET && !OF_STARTER.test(name);
+  if (found === null && existsSync(directory) && readdirSync(directory).some(isForeign)) {
     throw usage(
       `${directory} was not made by \`kvorum dev\` and is not empty, so it stays untouched`,
       "Choose another directory with --dir.",
