@@ -47,7 +47,7 @@ async function load() {
   }
   if (!KVORUM_URL && !node) {
     node = await createNode({ dataDir: DATA, httpPort: 0 });
-    console.log(`console: http://${node.addresses.http}`);
+    console.log(`console: http://${node.addresses.http}/#/objects`);
   }
   const { runner } = vite.environments.ssr;
   runner.clearCache();

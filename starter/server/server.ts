@@ -28,17 +28,20 @@ export async function startServer(store: string | EmbeddedNode, pages: Handler) 
       if (state === "serving" && reason === undefined) response.send("ok");
       else response.status(503).type("text").send(problem);
     });
-    // For Prometheus. With more classes, pass their servers too: polls.metrics(rooms).
+    // For Prometheus.
     routes.get("/metrics", (request, response) => {
-      if (mayReadMetrics(request.headers.authorization)) response.type("text").send(polls.metrics());
+      const [first, ...others] = servers;
+      if (mayReadMetrics(request.headers.authorization))
+        response.type("text").send(first!.metrics(...others));
       else response.sendStatus(404);
     });
     routes.use(pages);
 
     const http = createServer(routes);
     app.attach(http);
-    const polls = await db.polls.serve({ name: serverName, namesInMetrics: true });
-    const servers = [polls];
+    const options = { name: serverName, namesInMetrics: true };
+    // One for each served class.
+    const servers = [await db.polls.serve(options)];
 
     /**
      * Fails /health and goes on serving for `delay` ms, so that the load balancer notices. Then it hands pages and

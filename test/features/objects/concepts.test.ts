@@ -15,7 +15,7 @@ test("every code block of the concepts page is in this file", () => {
   const page = readFileSync(new URL("../../../docs/concepts/objects.md", import.meta.url), "utf8");
   const here = plain(readFileSync(new URL(import.meta.url), "utf8"));
   const blocks = [...page.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, block]) => plain(block!));
-  expect(blocks).toHaveLength(6);
+  expect(blocks).toHaveLength(3);
   expect(blocks.filter((block) => !here.includes(block))).toEqual([]);
 });
 

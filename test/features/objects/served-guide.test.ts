@@ -4,8 +4,10 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { simulate } from "kvorum/testing";
+import { transformWithOxc } from "vite";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
+import { z } from "zod";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import {
   connect,
@@ -34,6 +36,8 @@ const page = [
 const blocks = (language: string): string[] =>
   [...page.matchAll(new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\``, "gm"))].map(([, block]) => block!);
 
+const isFile = (block: string): boolean => block.startsWith("// server/");
+
 const node = realNode("served");
 
 async function open<const K extends Keyspaces>(keyspaces: K) {
@@ -48,18 +52,25 @@ test("every TypeScript block of the guide is in this file, or in the test of the
   const files = [import.meta.url, "./undoing-guide.test.ts"].map((file) => new URL(file, import.meta.url));
   const here = plain(files.map((file) => readFileSync(file, "utf8")).join(""));
   expect(blocks("ts").length).toBeGreaterThan(4);
-  expect(blocks("ts").filter((block) => !here.includes(plain(block)))).toEqual([]);
+  expect(blocks("ts").filter((block) => !isFile(block) && !here.includes(plain(block)))).toEqual([]);
 });
 
-test("the account prints what the page says", async () => {
-  const program = blocks("js")
-    .join("")
-    .replace(/^import .*|^export /gm, "");
+test("the tutorial's class prints what the page says, and takes a repeated post once", async () => {
+  const tutorial = readFileSync(new URL("../../../docs/start/tutorial.md", import.meta.url), "utf8");
+  const [comments] = /^\/\/ server\/comments[^]*?(?=^```)/m.exec(tutorial)!;
+  const programs = blocks("ts")
+    .filter(isFile)
+    .map((file) => `{ ${file} }`);
+  const source = [comments, ...programs].join("\n").replace(/^import .*|^export /gm, "");
+  const { code: program } = await transformWithOxc(source, "programs.ts");
   const printed: unknown[] = [];
   const globals = {
     connect: (_url: string, { keyspaces }: { keyspaces: Keyspaces }) => open(keyspaces),
     context,
     served,
+    PublicError,
+    z,
+    RELEASE: "1",
     console: { log: (line: unknown) => printed.push(line) },
     process: { once: () => undefined },
   };
@@ -67,6 +78,12 @@ test("the account prints what the page says", async () => {
     ...Object.values(globals),
   );
   expect(`${printed.join("\n")}\n`).toBe(`serving\n${blocks("text")[0]}`);
+
+  const db = await open({ comments: served<{ post(text: string): number }>() });
+  await db.comments.delete("lunch");
+  for (const requestId of ["1", "1"])
+    await db.comments.get("lunch", { idempotencyKey: requestId }).call.post("Vote now!");
+  expect(await db.comments.get("lunch").call.post("Closed")).toBe(2);
 });
 
 test("an offer and a till, on an embedded node", async () => {

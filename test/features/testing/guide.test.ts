@@ -16,7 +16,7 @@ test("every code block of the guide is in this file", () => {
   const plain = (code: string): string => code.replace(/\s+/g, " ");
   const here = plain(readFileSync(new URL(import.meta.url), "utf8"));
   const blocks = [...PAGE.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, block]) => plain(block!));
-  expect(blocks).toHaveLength(6);
+  expect(blocks).toHaveLength(5);
   expect(blocks.filter((block) => !here.includes(block))).toEqual([]);
 });
 

@@ -12,7 +12,7 @@ import { extent } from "../../extent.ts";
 import { lacksPostgres } from "../../features/postgres/stores.testkit.ts";
 import { lacks } from "../../requirements.ts";
 import { blocksOf, commandsOf, exchangesOf, ROOT, withPorts } from "../scripts/readme.testkit.ts";
-import { Project } from "./project.testkit.ts";
+import { filesOf, Project } from "./project.testkit.ts";
 
 const PACKAGES = ["tsx@4", "ioredis@6", "jose@6", "zod@4", "pg@8", "vitest@4", "react@19", "react-dom@19"];
 const KVORUM = "node_modules/.bin/kvorum";
@@ -157,9 +157,13 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
     await session(guide);
   },
   async "served-classes"(guide) {
-    const [, server, client] = codeOf(guide, "js").map((code) => saved(/\w+\.mjs/.exec(code)![0], code));
-    await start(server!, /serving/);
-    expect(await shell(client!)).toBe(codeOf(guide, "text")[0]);
+    await shell("kvorum init tutorial");
+    const pages = ["start/tutorial", `guides/${guide}`].map((page) => join(ROOT, `docs/${page}.md`));
+    for (const { file, code } of pages.flatMap((page) => filesOf(readFileSync(page, "utf8"))))
+      project.write(`tutorial/${file}`, withPorts(code, base));
+    await start("node tutorial/server/worker.ts", /serving/);
+    expect(await shell("node tutorial/server/announce.ts")).toBe(codeOf(guide, "text")[0]);
+    expect(await commands(guide)).toMatch(/1[^]*2/);
   },
   async tables(guide) {
     const use = `import { connect } from "kvorum-client";
@@ -179,7 +183,6 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
 
 /** These have no program of their own: they continue that of served-classes.md or gateway.md. */
 const CONTINUATIONS = [
-  "debugging",
   "messages",
   "object-servers",
   "payments",

@@ -33,6 +33,13 @@ export const editsOf = (page: string): Edit[] =>
       return { file: header!.replace("--- ", ""), before: without("+"), after: without("-") };
     });
 
+/** The whole files that a page of the manual shows, each under a comment with its path. */
+export const filesOf = (page: string): { readonly file: string; readonly code: string }[] =>
+  blocksOf(page).flatMap(({ code }) => {
+    const file = /^\/\/ (\S+\.tsx?)\n/.exec(code)?.[1];
+    return file === undefined ? [] : { file, code };
+  });
+
 export class Project {
   readonly folder = mkdtempSync(join(tmpdir(), "kvorum-package-"));
 

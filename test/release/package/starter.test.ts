@@ -1,7 +1,7 @@
-/** The tutorial, from the tarball to a production build on a cluster. It installs packages for a minute. */
+/** The tutorial, from the tarball to a production build on a cluster and on one server. It installs packages for a minute. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
@@ -10,37 +10,41 @@ import { extent } from "../../extent.ts";
 import { lacks } from "../../requirements.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
 import { launchChromium, watch } from "../console/chromium.testkit.ts";
-import { blocksOf, ROOT } from "../scripts/readme.testkit.ts";
-import { editsOf, Project } from "./project.testkit.ts";
+import { blocksOf, commandsOf, ROOT } from "../scripts/readme.testkit.ts";
+import { editsOf, filesOf, Project } from "./project.testkit.ts";
 import { openTab } from "./webdriver.testkit.ts";
 
 const TUTORIAL = readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8");
 const EDITS = editsOf(TUTORIAL);
+const FILES = filesOf(TUTORIAL);
+const COMMANDS = blocksOf(TUTORIAL).flatMap(({ language, code }) =>
+  language === "sh" ? commandsOf(code) : [],
+);
 
-test("the code that the tutorial shows is the starter's", () => {
-  const unindented = (code: string): string => code.replaceAll(/^ +/gm, "");
-  const blocks = blocksOf(TUTORIAL).filter(({ language }) => language.startsWith("ts"));
-  expect(blocks).toHaveLength(3);
-  for (const { code } of blocks) {
-    const [, file, excerpt] = /^\/\/ (\S+)\n(.*)/s.exec(code)!;
-    expect(unindented(readFileSync(join(ROOT, "starter", file!), "utf8"))).toContain(unindented(excerpt!));
-  }
+test("all code of the tutorial is in files that the starter lacks, or in changes", () => {
+  expect(FILES).toHaveLength(blocksOf(TUTORIAL).filter(({ language }) => language.startsWith("ts")).length);
+  expect(FILES.filter(({ file }) => existsSync(join(ROOT, "starter", file)))).toEqual([]);
 });
 
 test.each(EDITS)("the tutorial's change of $file fits the starter", ({ file, before }) => {
   expect(readFileSync(join(ROOT, "starter", file), "utf8")).toContain(before);
 });
 
-/** Resolves when it serves. `stop` resolves to the exit code. */
-async function start(cwd: string, program: string, variables: NodeJS.ProcessEnv) {
-  const env = { ...process.env, NODE_ENV: undefined, KVORUM_URL: "", HOST: "127.0.0.1", ...variables };
-  const child = spawn(process.execPath, [program], { cwd, env });
+/** Runs a file, or npm with these arguments. Resolves when it serves. `stop` resolves to the exit code. */
+async function start(cwd: string, program: string | readonly string[], variables: NodeJS.ProcessEnv) {
+  const defaults = { NODE_ENV: undefined, KVORUM_URL: "", HOST: "127.0.0.1", CONSOLE_PORT: "0" };
+  const options = { cwd, env: { ...process.env, ...defaults, ...variables } };
+  const child =
+    typeof program === "string"
+      ? spawn(process.execPath, [program], options)
+      : spawn("npm", program, options);
   const ended = once(child, "exit");
   const run = { output: "", stop: async () => (child.kill(), (await ended)[0] as number) };
   onTestFinished(async () => void (await run.stop()));
   for (const stream of [child.stdout, child.stderr])
     stream.on("data", (text) => (run.output += String(text)));
-  await expect.poll(() => run.output).toContain("page: ");
+  // `npm run production` installs and builds first.
+  await expect.poll(() => run.output, { timeout: 4 * WAIT_LIMIT_MS }).toContain("page: ");
   return run;
 }
 
@@ -62,7 +66,8 @@ async function installStarter() {
 test
   .skipIf(lacks("chromium"))
   .each(extent<string[]>({ gate: [], release: ["a tarball"], soak: ["a tarball"] }))(
-  "a project from %s runs, reloads, resets, passes its test, and goes to a cluster",
+  "a project from %s runs, reloads, resets, passes its test, and goes to a cluster and to one server",
+  { timeout: 900_000 },
   async () => {
     const { project, folder, npm } = await installStarter();
     const edit = ({ file, before, after }: (typeof EDITS)[number]): void =>
@@ -83,16 +88,43 @@ test
     await button(ada, "Ramen").click();
     await button(bob, "Ramen 1").click();
 
-    await ada.getByRole("textbox").fill("Soup");
+    const admin = await browser.newPage();
+    admin.setDefaultTimeout(WAIT_LIMIT_MS);
+    const consoleUrl = /console: (\S+)/.exec(dev.output)![1]!;
+    await admin.goto(consoleUrl);
+    await admin.getByText("lunch").click();
+    await admin.getByText("Ramen").first().waitFor();
+
+    await ada.getByLabel("Another option").fill("Soup");
     edit({ file: "server/poll.ts", before: "class Poll", after: "clas Poll" });
     await expect.poll(() => dev.output).toContain("clas Poll");
     edit({ file: "server/poll.ts", before: "clas Poll", after: "class Poll" });
+    for (const { file, code } of FILES) writeFileSync(join(folder, file), code);
     EDITS.forEach(edit);
     await expect.poll(() => dev.output).toContain("reloaded the server");
-    await button(bob, "Withdraw").click();
-    await button(bob, "Ramen 0").waitFor();
-    await button(ada, "Ramen 1").waitFor();
-    expect(await ada.getByRole("textbox").inputValue()).toBe("Soup");
+    const post = async (tab: typeof ada, text: string): Promise<void> => {
+      await tab.getByLabel("Comment").fill(text);
+      await button(tab, "Post").click();
+    };
+    const refusalOf = async (text: string): Promise<string> => {
+      const shown = bob
+        .waitForEvent("dialog")
+        .then((dialog) => dialog.dismiss().then(() => dialog.message()));
+      await post(bob, text);
+      return shown;
+    };
+    for (const text of ["Hungry", "Very hungry", "Starving"]) {
+      await post(bob, text);
+      await ada.getByText(text, { exact: true }).waitFor();
+    }
+    expect(await refusalOf(" ")).toMatch(/too small/i);
+    expect(await refusalOf("Fainting")).toBe("Please wait a minute.");
+    await admin.goto(`${consoleUrl}?keyspace=comments`);
+    await admin.getByText("lunch").first().click();
+    await admin.getByText("Starving").first().waitFor();
+    await admin.close();
+    await button(ada, "Ramen 2").waitFor();
+    expect(await ada.getByLabel("Another option").inputValue()).toBe("Soup");
     await npm("run", "reset");
     await button(ada, "Ramen 0").waitFor();
     // Vite's client would reload these pages from whichever server has the port next.
@@ -119,8 +151,26 @@ test
     await npm("run", "build");
     await npm("ci", "--omit=dev", ...INSTALL.slice(1));
     await expect(npm("start")).rejects.toThrow("Error: Set KVORUM_URL");
-    await Promise.all([ada.waitForEvent("load"), produce()]);
+    const [, third] = await Promise.all([ada.waitForEvent("load"), produce()]);
     await button(ada, "Tacos 1").waitFor();
+    await third.stop();
+
+    const CONSOLE_PORT = String((await freePorts(1))[0]);
+    expect(COMMANDS).toContain("npm run production");
+    const alone = await start(folder, ["run", "production"], { PORT, CONSOLE_PORT, NODE_ENV: "production" });
+    await button(ada, "Tacos 0").waitFor();
+    await post(ada, "Kept");
+    await ada.getByText("Kept").waitFor();
+    expect(alone.output).toContain(`console: http://127.0.0.1:${CONSOLE_PORT},`);
+    expect((await fetch(`http://127.0.0.1:${CONSOLE_PORT}/v1/keyspaces`)).status).toBe(401);
+    for (const path of ["production", "admin.password"])
+      expect(statSync(join(folder, ".kvorum", path)).mode & 0o077).toBe(0);
+    const backup = COMMANDS.at(-1)!.replace("7401", CONSOLE_PORT);
+    expect((await project.run("sh", ["-ec", `cd my-app; ${backup}`])).stdout).toMatch(/^backup /);
+    expect(await alone.stop()).toBe(0);
+    await start(folder, ["start"], { PORT });
+    await bob.goto(`http://127.0.0.1:${PORT}`);
+    await bob.getByText("Kept").waitFor();
     expect(faults.flat().filter((fault) => !fault.startsWith("foreign request: blob:"))).toEqual([]);
   },
 );
