@@ -59,7 +59,7 @@ matters only in names and paths. An ambiguous value is refused, with a message t
 
 ## Which cluster a command talks to
 
-\`KVORUM_URL\`, or \`--url\` (\`-a\`) after the command's name, lists the Redis or HTTP ports of some nodes, as in
+\`KVORUM_URL\`, or \`--url\` (\`--address\`) after the command's name, lists the Redis or HTTP ports of some nodes, as in
 \`kvorum://ada:secret@10.0.0.5:7410,10.0.0.6:7410\`. \`kvorums://\`, \`rediss://\` and \`https://\` mean TLS, as does \`--ca\` for an
 address without a scheme. \`KVORUM_ADDRESS\` may name the same cluster's Redis port. Only if you name no cluster do commands
 use that of \`kvorum dev\`.

@@ -33,9 +33,8 @@ import {
 
 useRoot();
 
-const [taking, scheduling] = examplesOf("backups.md");
+const [taking, scheduling, , streaming] = examplesOf("backups.md");
 const [restoring, inUse, rollingBack, ofTenant] = examplesOf("restoring.md");
-const [streaming] = examplesOf("backup-storage.md");
 
 let source: Awaited<ReturnType<typeof start>>;
 let script: string;

@@ -18,7 +18,7 @@ import { examplesOf, root, wordsOf, start, KEYSPACES, STORIES, filesOf, useRoot 
 
 useRoot();
 
-const following = examplesOf("backups.md").at(-1);
+const [, , following] = examplesOf("backups.md");
 
 test("each restore point of --follow equals a backup taken then, even after a keyspace drop", async () => {
   const { cli, send, redis, env } = await start();
