@@ -271,8 +271,12 @@ export interface NodeStatus {
   readonly closedKeys?: readonly ClosedKeys[];
   /** The keyspaces in which a restore has closed keys; absent if there are none. */
   readonly restoring?: readonly string[];
-  /** The patterns of `restore --match`, for the keyspaces in which no other keys are closed. */
-  readonly restoringPatterns?: readonly { readonly keyspace: string; readonly pattern: string }[];
+  /** The patterns of `restore --match` and `object delete --match`, for the keyspaces in which no other keys are closed. */
+  readonly restoringPatterns?: readonly {
+    readonly keyspace: string;
+    readonly pattern: string;
+    readonly isDeletion?: true;
+  }[];
   /** How often this process has lost its connections to all other nodes. Absent if never. */
   readonly isolations?: number;
   /** Rises with every change of the catalog that this node applies. */

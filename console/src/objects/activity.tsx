@@ -8,6 +8,7 @@ import {
   Empty,
   formatDuration,
   formatTime,
+  href,
   Loaded,
   Notice,
   plural,
@@ -39,9 +40,19 @@ const TIMER_COLUMNS: readonly Column<Output<typeof ACTIVITY>["timers"][number]>[
   { header: "Failures", end: true, cell: ({ failures }) => failures },
 ];
 
+function Sender({ address }: { readonly address: string }): ReactNode {
+  const colon = address.indexOf(":");
+  return (
+    <a href={href(["objects"], { keyspace: address.slice(0, colon), key: address.slice(colon + 1) })}>
+      <Line value={address} />
+    </a>
+  );
+}
+
 const CALL_COLUMNS: readonly Column<Output<typeof ACTIVITY>["recentCalls"][number]>[] = [
   { header: "Time", cell: ({ at }) => formatTime(at) },
   { header: "Method", cell: ({ method }) => <Line value={method} /> },
+  { header: "Sender", cell: ({ sender }) => (sender ? <Sender address={sender} /> : "–") },
   { header: "Visitor", cell: ({ caller }) => (caller === null ? "–" : <Line value={caller} />) },
   { header: "Error", cell: ({ error }) => (error === null ? "–" : <Line value={error} />) },
   { header: "Took", end: true, cell: ({ duration }) => formatDuration(duration) },

@@ -25,7 +25,7 @@ import { CallMethod } from "./call.tsx";
 import { Migrations } from "./migrations.tsx";
 import { TableRows } from "./rows.tsx";
 import { valueLines } from "./value-text.ts";
-import { WaitingWork } from "./waiting.tsx";
+import { IncomingMessages, WaitingWork } from "./waiting.tsx";
 
 type Summary = Output<"GET /v1/keyspaces/{keyspace}/objects">["objects"][number];
 type Shown = Output<"GET /v1/keyspaces/{keyspace}/objects/{name}">;
@@ -147,6 +147,7 @@ function Details({ heading, at }: Keyed): ReactNode {
                 <Activity {...input} />
               </>
             )}
+            <IncomingMessages keyspace={keyspace} object={object.name} />
             <Visitors {...input} />
           </>
         )}

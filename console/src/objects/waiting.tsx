@@ -1,14 +1,20 @@
 /** The work of served objects that does not get done, with buttons that retry or discard it. */
+import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import type { Action } from "../../../src/api/objects/waiting.ts";
+import { isDatabase } from "../../../src/core/keys/databases.ts";
+import { promisesOf, type Replication } from "../../../src/core/replication/replications.ts";
 import { formatAge } from "../../../src/core/text/quantities.ts";
-import { type Output, useApi } from "../api/index.ts";
+import { call, hasRole, type Output, useApi, useSession } from "../api/index.ts";
 import { Line, REFRESH } from "../listing/index.ts";
 import {
   ActionButton,
+  Button,
   Card,
   type Column,
+  Empty,
   href,
+  Loaded,
   Notice,
   notify,
   plural,
@@ -18,7 +24,15 @@ import {
 
 const WAITING = "GET /v1/keyspaces/{keyspace}/waiting-work";
 
-type Row = Output<typeof WAITING>["objects"][number]["work"][number] & { readonly object: string };
+type Row = Output<typeof WAITING>["objects"][number]["work"][number] & {
+  readonly keyspace: string;
+  readonly object: string;
+};
+
+const rowsOf = (keyspace: string, { objects }: Output<typeof WAITING>): Row[] =>
+  objects.flatMap(({ name, work }) => work.map((each) => ({ ...each, keyspace, object: name })));
+
+const keyOf = ({ keyspace, object, id, what }: Row): string => JSON.stringify([keyspace, object, id, what]);
 
 const DISCARDING =
   "Background work or a timer is cancelled, also a timer that repeats. " +
@@ -58,10 +72,10 @@ function Buttons({ keyspace, rows, suffix = "" }: ButtonProps): ReactNode {
   );
 }
 
-const columnsOf = (keyspace: string): Column<Row>[] => [
+const COLUMNS: readonly Column<Row>[] = [
   {
     header: "Object",
-    cell: ({ object }) => (
+    cell: ({ keyspace, object }) => (
       <a href={href(["objects"], { keyspace, key: object })}>
         <Line value={object} />
       </a>
@@ -80,7 +94,7 @@ const columnsOf = (keyspace: string): Column<Row>[] => [
   { header: "Waiting for", end: true, cell: ({ ageMilliseconds }) => formatAge(ageMilliseconds) },
   {
     header: "Actions",
-    cell: (row) => row.id !== null && <Buttons keyspace={keyspace} rows={[row]} />,
+    cell: (row) => row.id !== null && <Buttons keyspace={row.keyspace} rows={[row]} />,
   },
 ];
 
@@ -103,7 +117,7 @@ export function WaitingWork({
   if (data === undefined || data.objects.length === 0) return null;
   const title = object === undefined ? `Waiting work in ${keyspace}` : "Waiting work";
   const isCut = data.cursor !== null || data.objects.some(({ hasMore }) => hasMore);
-  const rows = data.objects.flatMap(({ name, work }) => work.map((each) => ({ ...each, object: name })));
+  const rows = rowsOf(keyspace, data);
   return (
     <Card
       title={title}
@@ -112,11 +126,71 @@ export function WaitingWork({
     >
       <Table<Row>
         label={title}
-        columns={columnsOf(keyspace).slice(object === undefined ? 0 : 1)}
+        columns={COLUMNS.slice(object === undefined ? 0 : 1)}
         rows={rows}
-        rowKey={(row) => JSON.stringify([row.object, row.id, row.what])}
+        rowKey={keyOf}
         empty={null}
       />
+    </Card>
+  );
+}
+
+const MAX_INCOMING = 100;
+
+async function messagesTo(
+  to: string,
+  mayRead: (keyspace: string) => boolean,
+  signal: AbortSignal,
+): Promise<Row[]> {
+  // By their identity, since an object can be on two pages.
+  const rows = new Map<string, Row>();
+  for (const { name, replication } of await call("GET /v1/keyspaces", {}, signal)) {
+    if (!promisesOf(replication as Replication).ordered || isDatabase(name) || !mayRead(name)) continue;
+    for (let cursor: string | null | undefined; cursor !== null && rows.size < MAX_INCOMING;) {
+      const page = await call(WAITING, { params: { keyspace: name }, query: { to, cursor } }, signal);
+      for (const row of rowsOf(name, page)) rows.set(keyOf(row), row);
+      ({ cursor } = page);
+    }
+  }
+  return [...rows.values()].slice(0, MAX_INCOMING);
+}
+
+/** Messages are stored with their senders, so this reads all waiting work, and only when it is asked to. */
+export function IncomingMessages({ keyspace, object }: Pick<Row, "keyspace" | "object">): ReactNode {
+  const session = useSession();
+  const to = `${keyspace}:${object.replace(/[*?[\\]/g, "\\$&")}`;
+  const query = useQuery({
+    queryKey: ["messages to", to],
+    queryFn: ({ signal }) =>
+      messagesTo(to, (name) => hasRole(session, { role: "read", keyspace: name }), signal),
+    enabled: false,
+    gcTime: 0,
+  });
+  const title = "Messages that wait for it";
+  const button = (
+    <Button isPending={query.isFetching} onPress={() => void query.refetch()}>
+      Search all senders
+    </Button>
+  );
+  return (
+    <Card
+      title={title}
+      description={`Up to ${MAX_INCOMING} that it refuses, or that are overdue.`}
+      actions={button}
+    >
+      {query.isFetched && (
+        <Loaded query={query}>
+          {(rows) => (
+            <Table<Row>
+              label={title}
+              columns={COLUMNS.slice(0, -1)}
+              rows={rows}
+              rowKey={keyOf}
+              empty={<Empty title="No message waits for it" />}
+            />
+          )}
+        </Loaded>
+      )}
     </Card>
   );
 }

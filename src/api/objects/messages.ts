@@ -56,6 +56,8 @@ export interface Request {
   readonly allow?: string | undefined;
   /** The id of the visitor whose call has made this one. */
   readonly onBehalfOf?: string | undefined;
+  /** The object that sends this message or makes this call, as KEYSPACE:NAME. Only operators see it. */
+  readonly sender?: string | undefined;
   /** From `keyOfUser`. */
   readonly idempotencyKey?: string | undefined;
   /** Not sent. The server sets it for a sender who has only the role `call`. */
@@ -149,8 +151,7 @@ export function writeRequest(writer: ByteWriter, request: Request): void {
   writer.varint(request.after);
   writer.varint(request.stamp);
   writer.varint(Math.ceil(request.timeout));
-  writer.varint(request.waiters.length);
-  for (const waiter of request.waiters) writer.binary(waiter);
+  writeWaiters(writer, request);
   if (kind !== "call") writer.u8(REQUEST_KINDS.indexOf(kind));
   if (caller !== undefined) writeText(writer, caller);
   if (idempotencyKey !== undefined) writeText(writer, idempotencyKey);
@@ -165,7 +166,7 @@ export function readRequest(reader: ByteReader): Request {
   const object = textOf(reader.bytes());
   const method = textOf(reader.bytes());
   const flags = reader.varint();
-  return {
+  const request = {
     number,
     object,
     method,
@@ -185,13 +186,32 @@ export function readRequest(reader: ByteReader): Request {
     allow: (flags & HAS.allow) === 0 ? undefined : textOf(reader.bytes()),
     onBehalfOf: (flags & HAS.onBehalfOf) === 0 ? undefined : textOf(reader.bytes()),
     isGuess: (flags & HAS.isGuess) !== 0,
+    sender: undefined as string | undefined,
   };
+  const [last, mark] = [request.waiters.at(-1), request.origin.length];
+  if (last?.[mark] === SENDER_MARK && last.startsWith(request.origin)) {
+    request.sender = textOf(binaryBytes(last.slice(mark + 1)));
+    request.waiters = request.waiters.slice(0, -1);
+  }
+  return request;
 }
 
 function readKind(reader: ByteReader): Request["kind"] {
   const kind = REQUEST_KINDS[reader.u8()];
   if (kind === undefined) throw new CodecError("unknown kind of request");
   return kind;
+}
+
+const SENDER_MARK = "\0";
+
+/**
+ * Servers of 1.4.0 cannot skip a field that they do not know, so the sender travels as a last waiter, which equals no
+ * call. They pass it on with the calls that they make. It begins with the origin, so that it does not count for those.
+ */
+function writeWaiters(writer: ByteWriter, { waiters, origin, sender }: Request): void {
+  writer.varint(waiters.length + (sender === undefined ? 0 : 1));
+  for (const waiter of waiters) writer.binary(waiter);
+  if (sender !== undefined) writeText(writer, origin + SENDER_MARK + sender);
 }
 
 /** Far more than any server sends. Each takes many times its bytes in memory. */

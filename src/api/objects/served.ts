@@ -190,6 +190,8 @@ export interface RecentCall {
   readonly duration: number;
   /** The id of the visitor. */
   readonly caller: string | null;
+  /** The object that has sent the message or made the call, as KEYSPACE:NAME. */
+  readonly sender: string | null;
   readonly error: string | null;
 }
 

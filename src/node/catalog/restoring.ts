@@ -53,6 +53,9 @@ export const ownersOf = (closed: readonly ClosedKeys[]): string[] => [
 export const isIncomplete = ({ wasEmpty, replacedWith }: ClosedKeys): boolean =>
   wasEmpty === true || replacedWith !== undefined;
 
+/** Whether `kvorum object delete --match` has closed the keys. It is a replacement without a backup. */
+export const isOfDeletion = ({ owner }: ClosedKeys): boolean => owner?.backup === "";
+
 /** Those of the keyspaces that have such keys. */
 export const incompleteAmong = ({ restoring = [] }: Catalog, names: readonly string[]): string[] =>
   names.filter((name) => restoring.some((each) => each.keyspace === name && isIncomplete(each)));
@@ -222,8 +225,12 @@ export class ClosedShards {
     );
     this.patterns = restoring
       .filter(({ keyspace }) => !byPrefix.has(keyspace))
-      .flatMap(({ keyspace, match = [] }) =>
-        match.map((each) => ({ keyspace, pattern: new TextDecoder().decode(binaryBytes(each)) })),
+      .flatMap((closed) =>
+        (closed.match ?? []).map((each) => ({
+          keyspace: closed.keyspace,
+          pattern: new TextDecoder().decode(binaryBytes(each)),
+          ...(isOfDeletion(closed) && { isDeletion: true as const }),
+        })),
       );
     for (const closed of restoring) {
       if (closed.inUse) continue;

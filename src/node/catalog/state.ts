@@ -202,6 +202,7 @@ export interface RestoreRun {
   readonly id: string;
   /** Equal for the repetitions of a command, which continue with the same backup and moment. */
   readonly command: string;
+  /** Empty for `kvorum object delete --match`. */
   readonly backup: string;
   readonly time: number;
   readonly startedAt: number;

@@ -325,13 +325,14 @@ function unfinishedRestores(statuses: readonly NodeStatus[]): Problem[] {
     );
     return patterns.size === 0 ? "" : ` that match ${[...patterns].join(" or ")}`;
   };
-  return [...new Set(statuses.flatMap(({ restoring = [] }) => restoring))].map((name) =>
-    warning(
+  return [...new Set(statuses.flatMap(({ restoring = [] }) => restoring))].map((name) => {
+    const isDeletion = all.some((each) => each.keyspace === name && each.isDeletion);
+    return warning(
       "restoring",
-      `Keys of ${name}${matching(name)} are closed until their restore is complete`,
-      `If it was interrupted, repeat its command. To give it up and use what has arrived: kvorum keyspace reopen ${name}`,
-    ),
-  );
+      `${isDeletion ? "Objects" : "Keys"} of ${name}${matching(name)} are closed until their ${isDeletion ? "deletion" : "restore"} is complete`,
+      `If it was interrupted, repeat its command. To give it up and use what ${isDeletion ? "is left" : "has arrived"}: kvorum keyspace reopen ${name}`,
+    );
+  });
 }
 
 /** Those that wait for disk space or replicas, or those that were given up. */

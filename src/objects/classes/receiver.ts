@@ -29,6 +29,8 @@ export interface Delivery extends ChannelIdentity, Encoded {
   readonly isFromLater?: boolean | undefined;
   /** The cluster's time when its method sent it. Senders before 0.5.0 leave it out. */
   readonly sentAt?: number;
+  /** As KEYSPACE:NAME, for the receiver's recent calls. */
+  readonly sender?: string | undefined;
   readonly onBehalfOf?: string | undefined;
 }
 

@@ -14,7 +14,7 @@
  * - Watches report the deletions, and then the restored keys. A `stale` read at a replica that lags may show a
  *   state between the two.
  */
-import { covers, isIncomplete, ownersOf } from "../../node/catalog/restoring.ts";
+import { covers, isIncomplete, isOfDeletion, ownersOf } from "../../node/catalog/restoring.ts";
 import type { ClosedKeys, RestoreRun } from "../../node/catalog/state.ts";
 import type { Target } from "./endpoint.ts";
 import { BackupError } from "./errors.ts";
@@ -48,7 +48,7 @@ export function checkUnfinished(
   // Other patterns may select some of the same keys, which would stay closed after this restore.
   if (closedPatterns.some((pattern) => prefix !== "" || match?.includes(pattern) === false))
     throw new BackupError(
-      `a restore of ${closedPatterns.map((each) => `--match '${typed(each)}'`).join(" ")} is unfinished in ${name}; nothing was restored`,
+      `a ${unfinished.some(isOfDeletion) ? "deletion" : "restore"} of ${closedPatterns.map((each) => `--match '${typed(each)}'`).join(" ")} is unfinished in ${name}; nothing was restored`,
       `Wait for it, or repeat its command, or give it up: kvorum keyspace reopen ${name}`,
     );
   // A merge into keys that are in use promises no single moment.

@@ -24,8 +24,8 @@ export class Scene extends ClientStory {
   readonly #chunks = new Map<string, Uint8Array>();
   #manifest: Manifest | null = null;
 
-  constructor(nodes = 1) {
-    super({ nodes, defaultShards: 1, peerVersion: PEER_VERSION });
+  constructor(nodes = 1, seed?: number) {
+    super({ nodes, defaultShards: 1, peerVersion: PEER_VERSION, ...(seed !== undefined && { seed }) });
   }
 
   /** Gives n3 so many bytes to spare. */

@@ -15,5 +15,8 @@ export function mayMatchIn(keyspace: string, pattern: string): boolean {
   return start.startsWith(prefix) || prefix.startsWith(start);
 }
 
+/** A text as keys hold it, with one character for each byte. */
+export const binaryOf = (text: string): string => Buffer.from(text).toString("latin1");
+
 /** A binary string as its user has typed it. */
 export const typed = (text: string): string => Buffer.from(text, "latin1").toString();

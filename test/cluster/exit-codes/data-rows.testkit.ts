@@ -238,7 +238,9 @@ async function mailersOf(stage: Stage, name: string) {
     (await stage.ask<DataAnswers["GET /waiting-work"]>(`keyspaces/${name}/waiting-work`)).objects.length;
   return {
     waiting,
+    exist: async () => (await Promise.all(["a", "b", "c"].map((each) => mailers.exists(each)))).join(),
     sent: async () => (await Promise.all(objects.map((each) => each.count()))).join(),
+    sendAll: () => Promise.all(objects.map((each) => each.send())),
     mend: () => void (state.isMended = true),
     async fail(): Promise<void> {
       await Promise.all(objects.map((each) => each.plan()));
@@ -256,6 +258,19 @@ const OBJECT_ROWS: readonly Row[] = [
       return { args: `${name}:a send`, isWhole: async () => (await sent()) === "1,0,0" };
     },
   },
+  ...[false, true].map((isMatch): Row => ({
+    command: "object delete",
+    ...(isMatch && { variant: "--match", harms: /^POST \/v1\/restore\/(close|recall|clear|open)/ }),
+    async prepare(stage, name) {
+      const { mend, sendAll, exist } = await mailersOf(stage, name);
+      mend();
+      await sendAll();
+      return {
+        args: `${isMatch ? `--match ${name}:[ab] --wait 0s` : `${name}:a ${name}:b`} --yes`,
+        isWhole: async () => (await exist()) === "false,false,true",
+      };
+    },
+  })),
   {
     command: "object retry",
     isSlow: true,

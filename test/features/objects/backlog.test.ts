@@ -108,7 +108,7 @@ test("failing timers count once and keep their error when their retries are late
     const names: string[] = [];
     for (let cursor: string | null | undefined; cursor !== null;) {
       const page = await candidates(keys, later, 20, cursor);
-      for (const { name } of await waitingAmong(keys, page.names, later, page.precedesNotes))
+      for (const { name } of await waitingAmong(keys, page.names, later, { skipsNoted: page.precedesNotes }))
         names.push(name);
       ({ cursor } = page);
     }

@@ -613,6 +613,90 @@ test("waiting work is shown with and without a server, and ends by a retry or a 
   expect(await Promise.all(["a", "b"].map((name) => db.mail.get(name).call.add(0)))).toEqual([0, 1]);
 });
 
+test("messages are found by their receiver, which names their senders, and are reported after its deletion", async () => {
+  class Peer extends Tally {
+    tell(names: string[], method: "refuse" | "add"): void {
+      const { db, send } = servedContext<Database<typeof keyspaces>>();
+      this.total++;
+      for (const name of names) send(db.peers, name)[method](1);
+    }
+    async ask(name: string): Promise<void> {
+      await servedContext<Database<typeof keyspaces>>().db.peers.get(name).call.add(2);
+    }
+  }
+  const keyspaces = { peers: served(Peer, { shards: 1 }) };
+  const db = await connect(cluster.url, { keyspaces, user: "root", password: PASSWORD, ensure: true });
+  onTestFinished(() => db.close());
+  await db.peers.serve({ ...SERVER, onError: () => undefined });
+  await db.peers.get(HOSTILE).call.tell(["acme/ü"], "add");
+  await expect.poll(() => db.peers.exists("acme/ü")).toBe(true);
+  await db.peers.get("asker").call.ask("acme/ü");
+  await db.peers.get("acme/ü").call.add(3);
+  expect(JSON.parse(await cli("object show peers:acme/ü --json"))).toMatchObject({
+    recentCalls: [{ sender: null }, { sender: "peers:asker" }, { sender: `peers:${HOSTILE}` }],
+  });
+  expect(await cli("object show peers:acme/ü")).toMatch(/add +peers:asker/);
+
+  // More than the notes that are listed for one object.
+  const others = Array.from({ length: 120 }, (_, at) => `other/${at}`);
+  await db.peers.get("fan").call.tell([...others, "acme/ü"], "refuse");
+  const waitingFor = async (to: string) =>
+    (
+      JSON.parse(await cli(`object waiting --to ${to} --json`)) as DataAnswers["GET /waiting-work"]["objects"]
+    ).flatMap(({ work }) => work.map(({ what }) => what));
+  for (const name of ["acme/ü", ...others.slice(0, 20)])
+    await expect.poll(() => waitingFor(`peers:${name}`)).toEqual([`The message refuse() to peers:${name}`]);
+  expect(await waitingFor("*:acme/*")).toHaveLength(1);
+  await expect.poll(() => waitingFor("peers")).toHaveLength(100);
+  expect(await waitingFor("peers:fan")).toEqual([]);
+  await expect(waitingFor("pears:fan")).rejects.toThrow("names no keyspace");
+
+  await expect(cli("object delete --match *:acme/* --wait 0s --yes")).rejects.toThrow(
+    "a message of peers:fan waits for one",
+  );
+  expect(await cli("object delete --match peers:* --wait 1s --yes")).toBe("deleted 2 objects\n");
+});
+
+test("objects are deleted by name with the role `write`, and by a pattern with `admin`, once confirmed", async () => {
+  const { copies, owned } = await create("roles-gone");
+  await owned.serve(SERVER);
+  for (const name of [HOSTILE, "gone/1", "gone/2", "kept"]) {
+    await owned.get(name).call.add(1);
+    const copy = await copies.open(name);
+    await copy.call.add(1);
+    await copy.close();
+  }
+  const left = async () =>
+    (await Promise.all(WAYS.map((way) => list(`roles-gone-${way}`)))).map(({ objects }) => objects.length);
+  const remove = (user: string, ...words: string[]) => attempt(user, "object", "delete", ...words);
+  const named = WAYS.map((way) => `roles-gone-${way}:${HOSTILE}`);
+  const match = ["--match", "*:gone/*", "--wait", "1s"];
+  expect((await remove("writer", ...named)).err).toContain("this would delete 2 objects");
+  expect((await remove("root", ...match)).err).toMatch(
+    /roles-gone-owned: 2 objects.*would delete 4 objects/s,
+  );
+  for (const [user, words] of [
+    ["reader", [named[0]!]],
+    ["reader", [named[1]!]],
+    ["writer", match],
+    ["root", ["roles-gone-owned"]],
+    ["root", ["--match", "gone/*"]],
+    ["root", ["--match", "roles-gone:*"]],
+  ] as const)
+    expect((await remove(user, ...words, "--yes")).code).not.toBe(0);
+  expect(await left()).toEqual([4, 4]);
+
+  expect(await remove("writer", ...named, "--yes")).toMatchObject({ code: 0, out: "deleted 2 objects\n" });
+  expect(await remove("writer", ...named, "--yes")).toMatchObject({ code: 0, out: "deleted 0 objects\n" });
+  expect(await remove("root", ...match, "--yes")).toMatchObject({ code: 0, out: "deleted 4 objects\n" });
+  expect(await left()).toEqual([1, 1]);
+
+  const deleting = remove("root", "--match", "roles-gone-owned:k*", "--wait", "3s", "--yes");
+  await expect.poll(async () => (await get("roles-gone-owned/objects/kept")).text()).toContain("are closed");
+  await owned.get("kept").call.add(1);
+  expect(await deleting).toMatchObject({ code: 1, err: expect.stringContaining("created 1 object anew") });
+});
+
 test("object show lists background work, timers and messages, also without a server", async () => {
   class Planner extends Tally {
     plan(): void {

@@ -268,6 +268,37 @@ test("a served object is called, and shows its visitors, recent calls, work and 
   });
 });
 
+test("an object names the senders of its recent calls, and finds the messages that wait for it", async () => {
+  class Desk {
+    isOpen = false;
+
+    open(): void {
+      this.isOpen = true;
+    }
+    order(): void {
+      const { db, send } = servedContext();
+      send(db.tills, "till[1]").pay();
+    }
+    pay(): void {
+      throw new Error("No change.");
+    }
+  }
+  const keyspaces = { guests: served(Desk, { shards: 1 }), tills: served(Desk, { shards: 1 }) };
+  const db = await connect(`kvorum://${node.server.addresses.resp}`, { keyspaces, ensure: true });
+  onTestFinished(() => db.close());
+  for (const objects of [db.guests, db.tills]) await objects.serve({ ttl: 10_000, onError: () => undefined });
+  await db.tills.get("till[1]").call.open();
+  await db.guests.get("ada").call.order();
+  await expect
+    .poll(() => http("keyspaces/guests/waiting-work"))
+    .toMatchObject({ objects: [{ name: "ada" }] });
+  await visit("objects?keyspace=tills&key=till[1]");
+  await page.getByRole("link", { name: "guests:ada" }).first().waitFor();
+  await press("Search all senders");
+  await row("Messages that wait for it", "ada").getByText("No change.").waitFor();
+  await expectAccessible();
+});
+
 test("a table is paged and searched, a call names a visitor, and migrations are checked", async () => {
   class Forum {
     posts = table<{ author: string; text: string }>({ by: ["author"] });

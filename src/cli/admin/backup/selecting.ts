@@ -6,7 +6,7 @@ import { refuseGlobs } from "../../../data/engine/arguments/glob.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { Manifest } from "../../../server/backup/repository/manifest.ts";
 import type { Transfer } from "../../../server/backup/restore.ts";
-import { keyPrefixOf, mayMatchIn, PREFIX_ADVICE } from "../../../server/backup/selection.ts";
+import { binaryOf, keyPrefixOf, mayMatchIn, PREFIX_ADVICE } from "../../../server/backup/selection.ts";
 import { usage } from "../../shared/failure.ts";
 
 export interface SelectingFlags {
@@ -16,8 +16,6 @@ export interface SelectingFlags {
   readonly match?: string[];
   readonly as?: string;
 }
-
-const binaryOf = (text: string): string => Buffer.from(text).toString("latin1");
 
 function addressOf(object: string): { readonly keyspace: string; readonly name: string } {
   const [, keyspace, name] = /^([^:]+):(.+)$/s.exec(object) ?? [];

@@ -1,5 +1,4 @@
 /** `kvorum node remove`. */
-import { createInterface } from "node:readline";
 import type { Command } from "commander";
 import type { NodeInfo, NodeStatus } from "../../../api/status.ts";
 import type { NodeId } from "../../../core/ids.ts";
@@ -8,6 +7,7 @@ import { alike, listOf, sentence } from "../../../node/report/phrases.ts";
 import { storesData } from "../../../node/report/redundancy.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, usage, messageOf } from "../../shared/failure.ts";
+import { canAsk, isConfirmed } from "../../shared/input/confirmation.ts";
 import { addHelp, command, URL_OPTION } from "../../shared/help.ts";
 import { durationOf } from "../../shared/input/duration-flag.ts";
 import { poll } from "../../shared/progress/poll.ts";
@@ -141,16 +141,12 @@ async function confirmLosses(
   node: NodeInfo,
   isSure: boolean,
 ): Promise<void> {
-  const { stdin, stderr } = context;
+  const { stderr } = context;
   const losses = [...lostReplicas(reached.status, node), ...(await lostGoals(reached, node))];
   if (losses.length === 0) return;
   for (const loss of losses) stderr.write(warningLine(printable(`without ${node.name}: ${sentence(loss)}`)));
-  const canAsk = stdin.isTTY === true && stderr.isTTY;
-  if (isSure || (!canAsk && !node.up)) return;
-  if (canAsk) {
-    stderr.write(`Remove ${node.name} all the same? [y/N] `);
-    if (/^y(es)?$/i.test((await readAnswer(context)).trim())) return;
-  }
+  if (isSure || (!canAsk(context) && !node.up)) return;
+  if (await isConfirmed(context, `Remove ${node.name} all the same?`)) return;
   throw new CliError(
     `${node.name} was not removed`,
     "Add a node first, as `kvorum node add NAME` shows, or accept this with --yes.",
@@ -187,15 +183,4 @@ async function lostGoals({ url, status: { placement } }: Reached, node: NodeInfo
     .filter(({ problem }) => problem !== "replicas")
     .filter(({ text }) => !placement.shortfalls.some((known) => known.text === text))
     .map(({ text }) => text);
-}
-
-/** The end of the input counts as no. */
-async function readAnswer({ stdin }: CliContext): Promise<string> {
-  const lines = createInterface({ input: stdin, terminal: false });
-  try {
-    const first = await lines[Symbol.asyncIterator]().next();
-    return first.done === true ? "" : first.value;
-  } finally {
-    lines.close();
-  }
 }

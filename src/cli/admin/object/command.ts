@@ -27,6 +27,7 @@ import { oneLine } from "../../shared/text/printable.ts";
 import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
 import { type CallFlags, callObject } from "./call.ts";
+import { type DeleteFlags, deleteObjects } from "./delete.ts";
 import { summaryText, sumUp } from "./waiting-summary.ts";
 import { act, type ActionFlags, listWaiting, waitingText } from "./waiting.ts";
 
@@ -43,6 +44,11 @@ interface RowFlags extends Flags {
   readonly cursor?: string;
 }
 
+interface WaitingFlags extends Flags {
+  readonly to?: string;
+  readonly summary?: true;
+}
+
 const LISTED = 100;
 
 const EXAMPLES = [
@@ -54,7 +60,10 @@ const EXAMPLES = [
   ["kvorum object rows rooms:a posts --by author ada", ""],
   ["kvorum object call rooms:a post hello --as ada", ""],
   ["kvorum object call accounts:ada deposit 100", "prints the result as JSON"],
+  ["kvorum object delete accounts:ada", ""],
+  ["kvorum object delete --match '*:acme/*'", "a tenant, in all keyspaces"],
   ["kvorum object waiting", "what fails or is overdue"],
+  ["kvorum object waiting --to accounts:ada", "the messages that wait for it"],
   ["kvorum object retry accounts --all", "also after a rollback"],
 ] as const;
 
@@ -83,7 +92,7 @@ export function defineObject(parent: Command, context: CliContext): void {
     });
   subcommand(
     "show <object>",
-    "Show its state, and its background work, timers and messages or its log.",
+    "Show its state, and its background work, timers, messages and recent calls.",
   ).action(async (name: string, flags: Flags) => {
     const reached = await reachCurrent(flags.url, { env, stderr });
     const object = await showObject(reached, name);
@@ -133,21 +142,32 @@ export function defineObject(parent: Command, context: CliContext): void {
       else if (flags.json) stdout.write(jsonText(answer));
       else if ("result" in answer) await printLine(answer.result);
     });
+  subcommand("delete [objects...]", "Delete objects. This cannot be undone.")
+    .option(
+      "--match <pattern>",
+      "all whose KEYSPACE:NAME matches, with their unsent messages; may be repeated; needs the role admin",
+      (pattern: string, earlier: string[] = []) => [...earlier, pattern],
+    )
+    .option("--wait <duration>", "with --match: the longest timeout of a call between objects; default: 35s")
+    .option("--yes", "do it without asking")
+    .action((names: string[], flags: DeleteFlags) => deleteObjects(names, flags, context));
   subcommand("waiting [keyspace|object]", "List the work that fails or is overdue.")
+    .addOption(selector("--to <receiver>", "only the messages to this keyspace, object or pattern"))
     .option("--limit <number>", `of objects; default: ${LISTED}`)
     .option("--summary", "count all of it by keyspace, method and error")
-    .action(async (target: string | undefined, flags: Flags & { readonly summary?: true }) => {
+    .action(async (target: string | undefined, flags: WaitingFlags) => {
       const limit = count("--limit", flags.limit) ?? (flags.summary ? Infinity : LISTED);
       const reached = await reachCurrent(flags.url, { env, stderr });
       const found = await withProgress(context, (progress) =>
-        listWaiting(reached, target, limit + 1, progress),
+        listWaiting(reached, target, limit + 1, progress, flags.to),
       );
       const shown = found.slice(0, limit);
       const sums = flags.summary && sumUp(shown);
       const text = (
         sums?.map((each) => summaryText(each, style)) ?? shown.map((each) => waitingText(each, style))
       ).join("\n");
-      const next = "kvorum object retry|discard OBJECT ID, or --all for all of it\n";
+      // `--all` would also act on the messages to other receivers.
+      const next = `kvorum object retry|discard OBJECT ID${flags.to ? "" : ", or --all for all of it"}\n`;
       stdout.write(
         flags.json
           ? jsonText(sums ?? shown)
@@ -283,6 +303,14 @@ function scheduleParts(object: Partial<Schedule>, style: Style): string[] {
   ];
 }
 
+function recentCallParts({ recentCalls = [], ownerProblem }: ShownObject, style: Style): string[] {
+  if (ownerProblem) return [`Its owner did not report its recent calls: ${oneLine(ownerProblem)}\n`];
+  const rows = recentCalls.map(({ at, method, sender, caller, error }) =>
+    [moment(at), method, sender ?? "-", caller ?? "-", error ?? "-"].map((cell) => oneLine(cell)),
+  );
+  return rows.length === 0 ? [] : [table(["CALLED", "METHOD", "SENDER", "VISITOR", "ERROR"], rows, style)];
+}
+
 function objectText(object: ShownObject, style: Style): string {
   const parts = [objectsText([object], style), `${stateLines(object, style)}\n`];
   for (const { name, rows, bytes: size, indexes, last } of object.tables ?? []) {
@@ -298,6 +326,7 @@ function objectText(object: ShownObject, style: Style): string {
   if ((object.migrated ?? 1) > 1) parts.push(`It needs no migrations up to version ${object.migrated}.\n`);
   if (object.alarm !== null) parts.push(`Its alarm is due at ${moment(object.alarm)}.\n`);
   parts.push(...scheduleParts(object, style));
+  parts.push(...recentCallParts(object, style));
   const rows = object.log.map(({ time, inState, call }) => [
     moment(time),
     inState ? "yes" : "no",
@@ -316,7 +345,11 @@ interface Placed {
 type ListedObject = Placed & DataAnswers["GET /objects"]["objects"][number];
 type RowPage = DataAnswers["GET /objects/{name}/rows"];
 type Schedule = DataAnswers["GET /objects/{name}/schedule"];
-type ShownObject = Placed & DataAnswers["GET /objects/{name}"] & Partial<Schedule>;
+type ShownObject = Placed & DataAnswers["GET /objects/{name}"] & Partial<Schedule & RecentCalls>;
+
+interface RecentCalls extends Pick<DataAnswers["GET /objects/{name}/activity"], "recentCalls"> {
+  readonly ownerProblem: string | null;
+}
 
 /** The first `most` objects of one keyspace, or of all that can have any. */
 async function listObjects(
@@ -352,7 +385,9 @@ async function showObject(reached: Reached, whole: string): Promise<ShownObject>
   const query = { keyEncoding: "base64url" };
   const object = { keyspace, ...(await data.get("/objects/{name}", query, name)) };
   if (object.way !== "served" || object.problem !== null) return object;
-  return { ...object, ...(await data.get("/objects/{name}/schedule", query, name)) };
+  const schedule = await data.get("/objects/{name}/schedule", query, name);
+  const { recentCalls, problem } = await data.get("/objects/{name}/activity", query, name);
+  return { ...object, ...schedule, recentCalls, ownerProblem: problem };
 }
 
 /** The first `most` rows, and the cursor that follows them. */

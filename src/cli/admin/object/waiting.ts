@@ -28,7 +28,10 @@ const OBJECTS_PER_PAGE = 100;
 const LIST = "kvorum object waiting";
 
 /** `target`: a keyspace, an object, or nothing for the whole cluster. */
-function scopeOf(reached: Reached, target: string | undefined): { keyspaces: string[]; object?: string } {
+export function scopeOf(
+  reached: Reached,
+  target: string | undefined,
+): { keyspaces: string[]; object?: string } {
   const all = orderedKeyspaces(reached).sort();
   if (target === undefined) return { keyspaces: all };
   if (all.includes(target)) return { keyspaces: [target] };
@@ -40,13 +43,16 @@ function scopeOf(reached: Reached, target: string | undefined): { keyspaces: str
   );
 }
 
-/** At least the first `most` objects. */
+/** At least the first `most` objects. `to`: only the messages to this keyspace, object or pattern. */
 export async function listWaiting(
   reached: Reached,
   target: string | undefined,
   most: number,
   progress?: Progress,
+  to?: string,
 ): Promise<Listed[]> {
+  // Refuses a misspelled keyspace, for which nothing would seem to wait.
+  if (to !== undefined && !/^[^:]*[*?[]/.test(to)) scopeOf(reached, to);
   const { keyspaces, object } = scopeOf(reached, target);
   const all = new Map<string, Listed>();
   for (const keyspace of keyspaces) {
@@ -55,7 +61,7 @@ export async function listWaiting(
     // Counted by name, since an object can be on two pages.
     for (let cursor: string | null | undefined; cursor !== null && all.size < enough;) {
       progress?.update(`listing ${keyspace}`, { done: all.size, unit: "object" });
-      const page = await data.get("/waiting-work", { object, cursor, limit });
+      const page = await data.get("/waiting-work", { object, to, cursor, limit });
       for (const each of page.objects) all.set(wholeKey(keyspace, each.name), { keyspace, ...each });
       ({ cursor } = page);
     }

@@ -53,8 +53,8 @@ export class QueueAdmin {
     return this.#data.get("/queues/{key}/jobs/{id}", {}, encoded(id));
   }
 
-  remove(id: string): Promise<void> {
-    return this.#data.delete("/queues/{key}/jobs/{id}", encoded(id), "kvorum queue peek");
+  async remove(id: string): Promise<void> {
+    await this.#data.delete("/queues/{key}/jobs/{id}", encoded(id), "kvorum queue peek");
   }
 
   jobs(state: JobState, most: number): Promise<JsonJob[]> {

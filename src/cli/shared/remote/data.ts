@@ -48,8 +48,16 @@ export class RemoteData {
     return change(this.#url, this.#at(path, {}, ""), body, checkCommand) as Promise<AnswerTo<`POST ${Path}`>>;
   }
 
-  async delete(path: PathOf<"DELETE">, element: string, checkCommand: string): Promise<void> {
-    await change(this.#url, this.#at(path, {}, element), undefined, checkCommand, undefined, "DELETE");
+  delete<Path extends PathOf<"DELETE">>(
+    path: Path,
+    element: string,
+    checkCommand: string,
+    query: Query = {},
+  ) {
+    const at = this.#at(path, query, element);
+    return change(this.#url, at, undefined, checkCommand, undefined, "DELETE") as Promise<
+      AnswerTo<`DELETE ${Path}`>
+    >;
   }
 
   #at(path: string, query: Query, element: string): string {

@@ -16,12 +16,16 @@ export interface Maker {
   readonly origin: string;
   readonly stamp: number;
   readonly onBehalfOf: string | undefined;
+  /** Its object, as KEYSPACE:NAME. */
+  readonly address: string;
+  /** Its calls are then no longer repeated. They would outlast the deletion of its object, and create others anew. */
+  readonly isGivenUp: boolean;
   waiters(): readonly string[];
 }
 
 export interface Outgoing extends Pick<
   Request,
-  "kind" | "caller" | "allow" | "idempotencyKey" | "traceparent" | "signature"
+  "kind" | "caller" | "allow" | "idempotencyKey" | "traceparent" | "signature" | "sender"
 > {
   readonly object: string;
   readonly method: string;

@@ -216,6 +216,7 @@ export class RequestSender {
       caller: outgoing.caller,
       allow: outgoing.allow,
       onBehalfOf: outgoing.madeBy?.maker.onBehalfOf,
+      sender: outgoing.sender ?? outgoing.madeBy?.maker.address,
       idempotencyKey: outgoing.idempotencyKey,
       traceparent: outgoing.traceparent,
       signature: outgoing.signature,
@@ -318,7 +319,11 @@ export class RequestSender {
   #keepTicking(): void {
     this.#timer = this.#driver.clock.setTimer(TICK_MS, () => {
       const now = this.#driver.clock.now();
-      for (const call of this.#pending.values()) if (call.deadline <= now) this.#expire(call);
+      for (const call of this.#pending.values()) {
+        if (call.deadline <= now) this.#expire(call);
+        else if (call.outgoing.madeBy?.maker.isGivenUp === true)
+          this.#fail(call, new KvorumError("aborted", "The method that has made it was aborted."));
+      }
       for (const [server, { at }] of this.#progress)
         if (now - at > REPEATS.base) this.#progress.delete(server);
       this.#repeat((call) => call.repeatAt <= now && !this.#isQueued(call, now));

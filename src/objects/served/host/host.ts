@@ -109,6 +109,7 @@ function confined(from: string, request: Request, time: () => number): Request |
     timeout: Math.min(request.timeout, MAX_TIMEOUT_MS),
     waiters: [],
     onBehalfOf: undefined,
+    sender: undefined,
   });
 }
 

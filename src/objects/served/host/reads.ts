@@ -92,7 +92,7 @@ async function read(activation: Activation, task: CallTask): Promise<Answer | nu
   }
   run.hasEnded = true;
   if (run.tableDraft?.isSuperseded === true) return null;
-  host.recentCalls.add(run, method, startedAt, outcome);
+  host.recentCalls.add(task, run, method, startedAt, outcome);
   return outcome.ok ? returned(outcome.result) : threw(errorFor(task, outcome, host));
 }
 

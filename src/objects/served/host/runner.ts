@@ -112,7 +112,7 @@ export class TaskRunner {
       const hasAwaited = host.running.delete(this.#object);
       if (!running.isStale) {
         if (!outcome.ok && task.measurement !== undefined) task.measurement.error = outcome.error;
-        host.recentCalls.add(run, plan.method, startedAt, outcome);
+        host.recentCalls.add(task, run, plan.method, startedAt, outcome);
         if (hasAwaited && task.kind === "timer") this.#object.paceCommit();
         if (activation.background === null) this.finish(task, run, activation, outcome);
         else activation.background.endCall(() => this.finish(task, run, activation, outcome));

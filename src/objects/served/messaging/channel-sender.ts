@@ -135,6 +135,7 @@ export class ChannelSender {
           mayPass: at === 0 || holdsUp(messages[at - 1]!) ? undefined : true,
           isFromLater: areLater[at],
           sentAt,
+          sender: `${host.names.keyspace}:${this.#object.name}`,
           onBehalfOf,
         });
       }),

@@ -44,12 +44,12 @@ export function servedReceiver(
     object: string,
     method: string,
     body: Body,
-    signature?: string,
+    extras?: Pick<Outgoing, "signature" | "sender">,
     signal?: AbortSignalLike,
   ): Promise<Receipt> {
     const [args, timeout] = [bytesOfText(JSON.stringify(body)), DEFAULT_CALL_TIMEOUT_MS];
     const answer = await new Promise<Answer | KvorumError>((settle) =>
-      send({ kind: "message", object, method, args, signature, timeout, signal, madeBy: null }, settle),
+      send({ kind: "message", object, method, args, timeout, signal, madeBy: null, ...extras }, settle),
     );
     if (answer instanceof KvorumError) throw answer;
     if (answer.kind !== "returned") throw errorOf(JSON.parse(textOf(answer.body)) as ErrorRecord);
@@ -69,8 +69,8 @@ export function servedReceiver(
       };
     },
     signatureOf: (method) => definition?.signatures.get(method)?.text,
-    deliver: (object, { signature, ...delivery }, signal) =>
-      ask(object, delivery.method, delivery, signature, signal),
+    deliver: (object, { signature, sender, ...delivery }, signal) =>
+      ask(object, delivery.method, delivery, { signature, sender }, signal),
     release: async (object, channel) => void (await ask(object, "", channel)),
   };
 }

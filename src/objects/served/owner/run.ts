@@ -121,6 +121,8 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   hasEndedWork = false;
   hasEnded = false;
   isAborted = false;
+  /** Unlike `isAborted`, this stays false for a generator that has ended. */
+  isGivenUp = false;
   isReadOnly = false;
   /** Which writes another run makes after a crash: the `same`, `any`, as for background work, or `none`, as for a stream. */
   repeats: "same" | "any" | "none" = "same";
@@ -198,7 +200,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   abort(reason: unknown): void {
-    this.isAborted = true;
+    this.isAborted = this.isGivenUp = true;
     this.abortSignal(reason);
   }
 
@@ -440,6 +442,10 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
       checkMessage(message);
       for (const socket of this.sockets) socket.send(message);
     };
+  }
+
+  get address(): string {
+    return `${this.host.keyspace}:${this.name}`;
   }
 
   get origin(): string {

@@ -182,7 +182,7 @@ export class Restores implements RestoreEndpoint {
     const { restoring = [] } = accessOf(this.#node).catalog;
     const overlapping = restoring.filter((each) => overlaps(each, { keyspace, prefix }));
     const times = overlapping.flatMap(({ replacedWith }) => replacedWith ?? []);
-    const closedPatterns = overlapping.flatMap(({ match = [] }) => match);
+    const closedPatterns = [...new Set(overlapping.flatMap(({ match = [] }) => match))];
     return {
       unfinished: overlapping,
       ...(closedPatterns.length > 0 && { closedPatterns }),

@@ -33,6 +33,10 @@ const inspection = z.object({
         at: z.number(),
         duration: z.number().describe("In milliseconds."),
         caller: z.string().nullable().describe("The id of the visitor."),
+        sender: z
+          .string()
+          .nullish()
+          .describe("The object that has sent the message or made the call, as KEYSPACE:NAME."),
         error: z.string().nullable(),
       }),
     )

@@ -22,6 +22,7 @@ import { fromCursor } from "../pages.ts";
 import { answering, type Checked, type Incoming, route } from "../route.ts";
 import { activity, activityOf } from "./activity.ts";
 import { contents, contentsOf } from "./contents.ts";
+import { deleteRoute } from "./delete.ts";
 import { keysOf, noSuchObject, refuseWithoutLog } from "./keyspace.ts";
 import { parsed } from "./owner.ts";
 import { rowsRoute } from "./rows.ts";
@@ -193,5 +194,6 @@ export const objectRoutes = [
     },
   }),
   rowsRoute,
+  deleteRoute,
   ...waitingRoutes,
 ];

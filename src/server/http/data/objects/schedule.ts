@@ -69,7 +69,7 @@ export const schedule = z.strictObject({
 type Schedule = z.infer<typeof schedule>;
 
 /** The fields that begin with `letter`, by the rest of their names. */
-async function records<T>(
+export async function records<T>(
   keys: Keys,
   name: string,
   letter: string,
@@ -85,6 +85,12 @@ async function records<T>(
     }
     if (!page.hasMore) return found;
   }
+}
+
+/** The receivers of the messages that an object still has, as KEYSPACE:NAME, by the ids of the messages. */
+export async function receiversOf(keys: Keys, name: string): Promise<Map<string, string>> {
+  const messages = await records(keys, name, MESSAGE_PREFIX, message);
+  return new Map([...messages].map(([id, { keyspace, object }]) => [id, `${keyspace}:${object}`]));
 }
 
 export async function workOf(keys: Keys, name: string): Promise<Pick<Schedule, "work" | "workCount">> {

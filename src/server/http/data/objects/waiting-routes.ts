@@ -11,6 +11,7 @@ import { waitingAmong, waitingObject } from "./waiting.ts";
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const MAX_IDS = 1000;
+const MAX_RECEIVER_LENGTH = 2048;
 
 const actionRoute = <A extends Action>(action: A, summary: string) =>
   route(`POST /waiting-work/${action}` as const, {
@@ -57,16 +58,23 @@ export const waitingRoutes = [
         .optional()
         .describe("From the previous page."),
       object: text.min(1).optional().describe("Only this object."),
+      to: text
+        .min(1)
+        .max(MAX_RECEIVER_LENGTH)
+        .optional()
+        .describe(
+          "Only the messages to this keyspace, this KEYSPACE:NAME, or those that match this pattern.",
+        ),
     },
     answers: answering("A page of served objects.", { objects: z.array(waitingObject), cursor: cursorOut }),
     async run(request) {
-      const { object, limit, cursor } = request.query;
+      const { object, to, limit, cursor } = request.query;
       const [keys, now] = [keysOf(request), request.incoming.node.wall()];
       const page =
         object === undefined
           ? await candidates(keys, now, limit, cursor)
           : { names: [object], cursor: null, precedesNotes: false };
-      const objects = await waitingAmong(keys, page.names, now, page.precedesNotes);
+      const objects = await waitingAmong(keys, page.names, now, { skipsNoted: page.precedesNotes, to });
       return { body: { objects, cursor: page.cursor } };
     },
   }),

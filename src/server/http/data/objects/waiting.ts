@@ -22,8 +22,11 @@ import {
   WAITING_PREFIX,
 } from "../../../../api/objects/waiting.ts";
 import * as directoryCalls from "../../../../api/types/directory/calls.ts";
+import { compileGlob } from "../../../../data/engine/arguments/glob.ts";
+import { binaryOf } from "../../../backup/selection.ts";
 import { storedTimers } from "./activity.ts";
 import { parsed } from "./owner.ts";
+import { receiversOf, records } from "./schedule.ts";
 import { type Keys, problemOf } from "./summaries.ts";
 
 const MAX_LISTED = 100;
@@ -121,26 +124,58 @@ async function runningTimer(keys: Keys, { running }: Progress, now: number): Pro
   return servers.some(({ name }) => name === running.server) ? running.timer : undefined;
 }
 
+interface Filter {
+  /** Leaves out the objects that have notes. */
+  readonly skipsNoted?: boolean;
+  /** Only messages, and only to this keyspace, this KEYSPACE:NAME, or those that match this pattern. */
+  readonly to?: string | undefined;
+}
+
+async function firstNotes(keys: Keys, name: string): Promise<{ notes: Note[]; hasMore: boolean }> {
+  const range = fieldRange({ from: WAITING_PREFIX, to: `${WAITING_PREFIX}~` }, MAX_LISTED);
+  const { fields, hasMore } = await keys(servedKey(name))(range);
+  return { notes: fields.flatMap(([, value]) => parsed(textOf(value), note) ?? []), hasMore };
+}
+
+/** The ids of the object's messages to these receivers. */
+async function messagesTo(keys: Keys, name: string, to: string): Promise<Set<string>> {
+  const matches = compileGlob(binaryOf(to.includes(":") ? to : `${to}:*`));
+  const all = [...(await receiversOf(keys, name))];
+  return new Set(all.flatMap(([id, receiver]) => (receiver === to || matches(binaryOf(receiver)) ? id : [])));
+}
+
+/** Reads all notes, since an object may send to thousands of others. */
+async function notesOn(keys: Keys, name: string, messages: ReadonlySet<string>) {
+  const all = await records(keys, name, WAITING_PREFIX, note.extend({ key: z.string() }));
+  const notes = [...all.values()].flatMap(({ key, ...each }): Note[] =>
+    each.kind === "message" && messages.has(key) ? [each] : [],
+  );
+  return { notes, hasMore: false };
+}
+
 async function readObject(
   keys: Keys,
   name: string,
   now: number,
-  skipsNoted: boolean,
+  { skipsNoted = false, to }: Filter,
 ): Promise<WaitingObject | null> {
-  const ask = keys(servedKey(name));
-  const progress = await ask(servedProgress());
+  const progress = await keys(servedKey(name))(servedProgress());
   if (progress === null || progress.isBlank) return null;
   const { waiting, alarm, wake } = progress;
   const before = now - OVERDUE_MS;
   // An imported object has timers, but no wake yet.
   const mayBeOverdue = wake === undefined || Math.min(wake.at, alarm?.at ?? Infinity) <= before;
   if (waiting === undefined ? !mayBeOverdue : skipsNoted) return null;
-  const overdue = mayBeOverdue
+  const messages = to === undefined ? null : await messagesTo(keys, name, to);
+  if (messages?.size === 0) return null;
+  const allOverdue = mayBeOverdue
     ? await overdueWork(keys, name, progress, before, await runningTimer(keys, progress, now))
     : [];
+  const overdue = allOverdue.filter(({ kind }) => messages === null || kind === "message");
   // The notes are read last, since overdue work that fails meanwhile gets one.
-  const page = await ask(fieldRange({ from: WAITING_PREFIX, to: `${WAITING_PREFIX}~` }, MAX_LISTED));
-  const notes = page.fields.flatMap(([, value]) => parsed(textOf(value), note) ?? []);
+  const { notes, hasMore } = await (messages === null
+    ? firstNotes(keys, name)
+    : notesOn(keys, name, messages));
   if (overdue.length > 0) {
     const why = await whyOverdue(keys, name);
     // A timer that is set aside keeps the wake in the past, while the owner goes on with all else.
@@ -162,27 +197,27 @@ async function readObject(
       ageMilliseconds: Math.max(0, now - each.since),
       remedy: REMEDIES[each.cause],
     }));
-  const since = Math.min(work[0]!.since, waiting?.at ?? Infinity);
+  const since = Math.min(work[0]!.since, (messages === null ? waiting?.at : undefined) ?? Infinity);
   return waitingObject.parse({
     name,
     since,
     work,
-    hasMore: page.hasMore || notes.length > MAX_LISTED,
+    hasMore: hasMore || notes.length > MAX_LISTED,
   });
 }
 
-/** Leaves out the objects in which nothing waits, and with `skipsNoted` those that have notes. */
+/** Leaves out the objects in which nothing waits. */
 export async function waitingAmong(
   keys: Keys,
   names: readonly string[],
   now: number,
-  skipsNoted = false,
+  filter: Filter = {},
 ): Promise<WaitingObject[]> {
   const found: WaitingObject[] = [];
   for (let at = 0; at < names.length; at += OBJECTS_AT_ONCE) {
     const some = names
       .slice(at, at + OBJECTS_AT_ONCE)
-      .map((name) => unlessMalformed(readObject(keys, name, now, skipsNoted)));
+      .map((name) => unlessMalformed(readObject(keys, name, now, filter)));
     for (const object of await Promise.all(some)) if (object !== null) found.push(object);
   }
   return found.sort((a, b) => a.since - b.since);
