@@ -59,7 +59,7 @@ export const KEYWORDS = {
   "guides/queues": `background task, two workers process the same job element, consumer producer, retry failed, dead
     letter, delay priority`,
   "guides/tenants": `saas, customer, delete all data of a user, gdpr, right to be forgotten`,
-  "guides/timers": `cron, schedule, periodic recurring task, daily nightly hourly, delay, reminder alarm`,
+  "guides/timers-and-messages": `cron, schedule, periodic recurring task, daily nightly hourly, delay, reminder alarm`,
   "guides/transactions": `change several keys atomically, all or nothing, acid, rollback`,
 
   "operating/backups": `save a nightly daily copy, snapshot dump, protect against mistakes disaster, bucket, offsite,

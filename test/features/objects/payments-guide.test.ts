@@ -1,4 +1,4 @@
-/** The code of docs/guides/payments.md and its sequel, under faults, deploys and restores, with a provider that fails. */
+/** The code of docs/guides/payments.md, under faults, deploys and restores, with a provider that fails. */
 import { readFileSync } from "node:fs";
 import { context, type Database, PublicError, queue, served, servedContext, table } from "kvorum-client";
 import { gateway } from "kvorum-client/gateway";
@@ -11,10 +11,8 @@ import { simulateTakeovers, TURNS } from "./takeovers.testkit.ts";
 
 test("every code block of the guide is in this file", () => {
   const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
-  const pages =
-    read("../../../docs/guides/payments.md") + read("../../../docs/guides/payments-in-production.md");
-  const blocks = [...pages.matchAll(/^```ts\n([^]*?)^```/gm)];
-  expect(blocks).toHaveLength(6);
+  const blocks = [...read("../../../docs/guides/payments.md").matchAll(/^```ts\n([^]*?)^```/gm)];
+  expect(blocks).toHaveLength(7);
   for (const [, block] of blocks) expect(read(import.meta.url)).toContain(block);
 });
 
@@ -124,7 +122,7 @@ async function onWebhook(db: Db, provider: Provider, body: string, signature: st
   return 200;
 }
 
-async function settle(db: Db, provider: Provider, since: Date, prefix: string) {
+async function reconcile(db: Db, provider: Provider, since: Date, prefix: string) {
   for await (const payment of provider.payments(since))
     if (payment.show.startsWith(prefix)) await record(db, payment);
 }
@@ -285,7 +283,7 @@ test.each([
     const newcomers = [await book("A3"), await book("B1"), await book("B2")];
     await pay(unpaid);
     await send(repeatedWebhook);
-    for (let round = 0; round < 2; round++) await settle(db, provider, new Date(0), "acme/");
+    for (let round = 0; round < 2; round++) await reconcile(db, provider, new Date(0), "acme/");
     await db.payments.resume();
     await jobsDone();
 
@@ -355,3 +353,119 @@ test.each(Object.entries({ Show, Section }))(
     });
   },
 );
+
+class Wallet {
+  balance = 0;
+  holds = new Map<string, number>();
+  settled = table<number>();
+
+  reserve(id: string, cents: number) {
+    this.release(id);
+    const held = [...this.holds.values()].reduce((sum, each) => sum + each, 0);
+    if (cents > this.balance - held) throw new PublicError("Not enough money.");
+    this.holds.set(id, cents);
+    servedContext().timers.set(id, { after: 60 * 60_000, method: "release", args: [id] });
+  }
+
+  async settle(id: string, cents: number) {
+    this.release(id);
+    this.balance -= cents - ((await this.settled.get(id)) ?? 0);
+    this.settled.set(id, cents);
+  }
+
+  release(id: string) {
+    this.holds.delete(id);
+    servedContext().timers.cancel(id);
+  }
+}
+
+class Rental {
+  wallet = "";
+  cents: number | null = null;
+
+  async begin(wallet: string) {
+    const { db, name } = servedContext();
+    if (this.wallet) throw new PublicError("This rental has begun.");
+    await db.wallets.get(wallet).call.reserve(name, 500);
+    this.wallet = wallet;
+  }
+
+  end(cents: number) {
+    if (!this.wallet) throw new PublicError("This rental has not begun.");
+    this.cents ??= cents;
+    this.report();
+  }
+
+  report() {
+    const { db, name, send } = servedContext();
+    if (this.cents !== null) send(db.wallets, this.wallet).settle(name, this.cents);
+  }
+}
+
+class FundedWallet extends Wallet {
+  deposit(cents: number) {
+    this.balance += cents;
+  }
+  read() {
+    return `${this.balance} with ${this.holds.size} held`;
+  }
+}
+const renting = { wallets: served(FundedWallet, { shards: 1 }), rentals: served(Rental, { shards: 1 }) };
+
+test("racing rentals hold no more than the wallet has, pay once, and an abandoned hold expires", () =>
+  simulateTakeovers(renting, async ({ db, inTakeovers, until, fastForward }) => {
+    const wallet = db.wallets.get("ada").call;
+    const has = (text: string) => until(text, async () => (await wallet.read()) === text);
+    await wallet.deposit(500 * TURNS);
+    const results = await inTakeovers(async (own, caller, turn) => {
+      const name = `${caller} ${turn}`;
+      return own.rentals
+        .get(name)
+        .call.begin("ada")
+        .then(() => name, String);
+    });
+    const begun = results.filter((result) => !result.includes("Not enough money"));
+    expect(begun).toHaveLength(TURNS);
+    // The first is cancelled, and the last is abandoned.
+    await inTakeovers(async (own, _, turn) => {
+      if (turn < TURNS - 1) await own.rentals.get(begun[turn]!).call.end(turn === 0 ? 0 : 100);
+    });
+    const left = 500 * TURNS - 100 * (TURNS - 2);
+    await has(`${left} with 1 held`);
+    await fastForward(61 * 60_000);
+    await has(`${left} with 0 held`);
+    await db.rentals.get(begun.at(-1)!).call.end(7);
+    await has(`${left - 7} with 0 held`);
+  }));
+
+test("under faults, a restored wallet gets each settlement once, and a restored rental can end again", () =>
+  simulateOperations({ keyspaces: renting, seeds }, async ({ db, deploy, backUp, until, sleep }) => {
+    const onError = () => {};
+    await deploy(renting, (own) =>
+      Promise.all([own.wallets.serve({ onError }), own.rentals.serve({ onError })]),
+    );
+    const wallet = db.wallets.get("ada").call;
+    const rental = (name: string) => db.rentals.get(name).call;
+    const has = (text: string) => until(text, async () => (await wallet.read()) === text);
+    await wallet.deposit(5000);
+    for (const name of ["early", "spanning", "open"]) await rental(name).begin("ada");
+    await rental("early").end(1);
+    await has("4999 with 2 held");
+    const restore = await backUp();
+
+    await rental("spanning").end(20);
+    await rental("late").begin("ada");
+    await rental("late").end(300);
+    await has("4679 with 1 held");
+    await restore({ object: ["wallets:ada"] });
+    await has("4999 with 2 held");
+    for (let round = 0; round < 2; round++)
+      for await (const name of db.rentals.list()) await rental(name).report();
+    await has("4679 with 1 held");
+
+    await restore({ object: ["rentals:spanning"] });
+    await rental("spanning").end(50);
+    await has("4649 with 1 held");
+    await sleep(15_000);
+    expect(await wallet.read()).toBe("4649 with 1 held");
+  }));

@@ -4,6 +4,7 @@ import { context, counter, queue, served, servedContext, table } from "kvorum-cl
 import { simulate } from "kvorum/testing";
 import { transformWithOxc } from "vite";
 import { expect, test } from "vitest";
+import { simulateOperations } from "./operations.testkit.ts";
 import { CALLERS, simulateTakeovers, TURNS } from "./takeovers.testkit.ts";
 
 const ROOT = new URL("../../../", import.meta.url);
@@ -28,18 +29,19 @@ test("no recipe is added without a test of two callers, a drain and a kill", () 
         .map((code) => `${path} ${(/class ([A-Z]\w+)/.exec(code) ?? /(\w+)\(/.exec(code))![1]}`),
     );
   expect(found.sort()).toEqual([
-    "docs/guides/messages.md Account",
     "docs/guides/payments.md Show", // payments-guide.test.ts
+    "docs/guides/payments.md Wallet", // payments-guide.test.ts
     "docs/guides/streams.md Assistant", // served-guide.test.ts
     "docs/guides/streams.md Order", // undoing-guide.test.ts
     "docs/guides/tables.md Channel", // tables-guide.test.ts
     "docs/guides/tables.md copyAgain", // tables-guide.test.ts
     "docs/guides/tenants.md publish", // tenants-guide.test.ts
     "docs/guides/testing.md Seat",
-    "docs/guides/timers.md Cart",
-    "docs/guides/timers.md Offer",
-    "docs/guides/timers.md Quota",
-    "docs/guides/timers.md Till",
+    "docs/guides/timers-and-messages.md Account",
+    "docs/guides/timers-and-messages.md Cart",
+    "docs/guides/timers-and-messages.md Device",
+    "docs/guides/timers-and-messages.md Offer",
+    "docs/guides/timers-and-messages.md Till",
     "examples/cards/table.ts Table", // test/release/examples
     "examples/chat/chat.ts Channel", // test/release/examples
   ]);
@@ -59,11 +61,12 @@ async function valueIn<T>(guide: string, pattern: RegExp): Promise<T> {
 const classIn = <T>(guide: string, name: string): Promise<new () => T> =>
   valueIn(guide, new RegExp(`^class ${name} [^]*?^}`, "m"));
 
+const TIMERS = "timers-and-messages";
 const one = { shards: 1 };
 const MINUTE = 60_000;
 
 test("a cart keeps each item once, and deletes itself only when nothing has been added for a while", async () => {
-  const Cart = await classIn<{ add(item: string, keepFor: number): number }>("timers", "Cart");
+  const Cart = await classIn<{ add(item: string, keepFor: number): number }>(TIMERS, "Cart");
   await simulateTakeovers({ carts: served(Cart, one) }, async ({ db, inTakeovers, fastForward }) => {
     await db.carts.get("forgotten").call.add("lamp", 10 * MINUTE);
     const counts = await inTakeovers((own, caller) => own.carts.get("busy").call.add(caller, 10 * MINUTE));
@@ -78,29 +81,64 @@ test("a cart keeps each item once, and deletes itself only when nothing has been
   });
 });
 
-test("a quota is given to one caller after each refill, until it is closed", async () => {
-  const Quota = await classIn<{ open(every: number): void; close(): void; take(): boolean }>(
-    "timers",
-    "Quota",
-  );
-  await simulateTakeovers({ quotas: served(Quota, one) }, async ({ db, inTakeovers, fastForward }) => {
-    const { call } = db.quotas.get("shared");
-    await call.open(10 * MINUTE);
-    await fastForward(11 * MINUTE);
-    const taken = await inTakeovers((own) => own.quotas.get("shared").call.take());
-    expect(taken.filter(Boolean)).toHaveLength(1);
-    await fastForward(100 * MINUTE);
-    expect([await call.take(), await call.take()]).toEqual([true, false]);
-    await call.close();
-    await fastForward(11 * MINUTE);
-    expect(await call.take()).toBe(false);
+const watchdog = async () => ({
+  devices: served(await classIn<{ heartbeat(): void }>(TIMERS, "Device"), one),
+  alarms: queue<{ device: string }>(one),
+});
+
+test("a watchdog reports a silent device once, and none that beats", async () =>
+  simulateTakeovers(await watchdog(), async ({ db, inTakeovers, sleep }) => {
+    await inTakeovers((own, caller) => own.devices.get(caller).call.heartbeat());
+    for (let beat = 0; beat < 6; beat++) {
+      await db.devices.get("ada").call.heartbeat();
+      await sleep(30_000);
+    }
+    expect((await db.alarms.list("waiting")).jobs.map(({ data }) => data)).toEqual([{ device: "bob" }]);
+  }));
+
+test.each([
+  ["an outage of 25 s", 25_000],
+  ["an outage of 75 s", 75_000],
+  ["a restore", 0],
+])("a watchdog raises no false alarm after %s", async (_, outageMs) => {
+  const keyspaces = await watchdog();
+  const options = { keyspaces, nodes: 1, seed: 1, faults: [], timeLimit: 400_000 };
+  await simulateOperations(options, async ({ db, spawn, sleep, backUp }) => {
+    const serve = (name: string) => spawn(name, (own) => own.devices.serve({ onError: () => {} }));
+    const first = serve("first");
+    await first.ready();
+    let [isUp, second] = [true, 0];
+    /** Six devices each beat every 30 s, one after the other. A heartbeat during the outage is lost. */
+    async function live(ms: number): Promise<void> {
+      for (const end = Date.now() + ms; Date.now() < end; second += 5) {
+        if (isUp) await db.devices.get(`${second % 30}`).call.heartbeat();
+        await sleep(5000);
+      }
+    }
+    await db.devices.get("dead").call.heartbeat();
+    await live(30_000);
+    if (outageMs === 0) {
+      const restore = await backUp();
+      await live(120_000);
+      await restore({ keyspace: ["devices"] });
+    } else {
+      first.kill();
+      isUp = false;
+      await live(outageMs);
+      await serve("second").ready();
+      isUp = true;
+    }
+    await live(100_000);
+    // The restored watchdog of the dead device reports it a second time.
+    const { jobs } = await db.alarms.list("waiting");
+    expect(jobs.map(({ data }) => data?.device)).toEqual(outageMs === 0 ? ["dead", "dead"] : ["dead"]);
   });
 });
 
 type Offer = { deadline: number; open(openFor: number): void; accept(): boolean };
 
 test("an offer is accepted by one caller", async () => {
-  const Offer = await classIn<Offer>("timers", "Offer");
+  const Offer = await classIn<Offer>(TIMERS, "Offer");
   await simulateTakeovers({ offers: served(Offer, one) }, async ({ db, inTakeovers }) => {
     await db.offers.get("ride").call.open(10 * MINUTE);
     const accepted = await inTakeovers((own) => own.offers.get("ride").call.accept());
@@ -109,7 +147,7 @@ test("an offer is accepted by one caller", async () => {
 });
 
 test("an offer refuses a late call that has passed its timer", async () => {
-  class Busy extends (await classIn<Offer>("timers", "Offer")) {
+  class Busy extends (await classIn<Offer>(TIMERS, "Offer")) {
     route(): Promise<void> {
       return new Promise((resolve) => void setTimeout(resolve, 50));
     }
@@ -132,7 +170,7 @@ test("an offer refuses a late call that has passed its timer", async () => {
 });
 
 test("a till's computed total counts each sale once, and begins anew at each midnight", async () => {
-  const Till = await classIn<{ sell(cents: number): void; total(): number }>("timers", "Till");
+  const Till = await classIn<{ sell(cents: number): void; total(): number }>(TIMERS, "Till");
   const tills = served(Till, { ...one, readOnly: ["total"], computed: ["total"] });
   const DAY = 24 * 60 * MINUTE;
   await simulateTakeovers({ tills }, async ({ db, inTakeovers, fastForward, sleep }) => {
@@ -166,7 +204,7 @@ test("each transfer arrives once, or is paid back once", async () => {
   const Account = await classIn<{
     deposit(amount: number): number;
     transfer(to: string, amount: number): void;
-  }>("messages", "Account");
+  }>(TIMERS, "Account");
   class Closable extends Account {
     override deposit(amount: number): number {
       if (context().name === "closed") throw new Error("closed");
@@ -190,7 +228,7 @@ test("each transfer arrives once, or is paid back once", async () => {
 });
 
 test("an order that two callers pay is counted once, and has one receipt", async () => {
-  const Order = await classIn<{ pay(amount: number): void }>("messages", "Order");
+  const Order = await classIn<{ pay(amount: number): void }>(TIMERS, "Order");
   const keyspaces = { orders: served(Order, one), revenue: counter(one), receipts: queue(one) };
   await simulateTakeovers(keyspaces, async ({ db, inTakeovers }) => {
     const errors = await inTakeovers((own, _, turn) => own.orders.get(`${turn}`).call.pay(5).catch(String));

@@ -27,8 +27,7 @@ import { PASSWORD, served as realNode } from "../queues/served.testkit.ts";
 const page = [
   "guides/served-classes.md",
   "guides/streams.md",
-  "guides/messages.md",
-  "guides/timers.md",
+  "guides/timers-and-messages.md",
   "reference/objects.md",
 ]
   .map((path) => readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8"))
@@ -436,6 +435,44 @@ test("a timer runs its method every minute until it is cancelled", async () => {
     await sleep(60_000);
     expect(await call.stop()).toBe(2);
   });
+});
+
+test("a watchdog's check learns when it was due, on an embedded node", async () => {
+  class Device {
+    missed = 0;
+
+    heartbeat(): void {
+      this.missed = 0;
+      servedContext().timers.set("_check", { after: 40_000 });
+    }
+
+    _check(): void {
+      const { db, name, now, dueAt, timers, writes } = servedContext();
+      this.missed = now - dueAt! > 5000 ? 0 : this.missed + 1;
+      if (this.missed < 2) timers.set("_check", { after: 40_000 });
+      else writes(db).alarms.enqueue({ device: name });
+    }
+  }
+
+  class Hasty extends Device {
+    checkSoon(): void {
+      this.missed = 1;
+      servedContext().timers.set("_check", { after: 0 });
+    }
+    missedChecks(): number {
+      return this.missed;
+    }
+  }
+  const db = await open({ devices: served(Hasty, { shards: 1 }), alarms: queue({ shards: 1 }) });
+  await db.devices.serve();
+  const { call } = db.devices.get("pump");
+  // On a busy machine, a check can be late and start the count again.
+  await expect
+    .poll(async () => {
+      if ((await call.missedChecks()) === 0) await call.checkSoon();
+      return (await db.alarms.stats()).waiting;
+    })
+    .toBe(1);
 });
 
 test("a repeating timer refills the quota again and again", async () => {

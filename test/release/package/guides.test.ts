@@ -182,18 +182,7 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
 };
 
 /** These have no program of their own: they continue that of served-classes.md or gateway.md. */
-const CONTINUATIONS = [
-  "messages",
-  "object-servers",
-  "payments",
-  "payments-in-production",
-  "presence",
-  "second-deploy",
-  "streams",
-  "tenants",
-  "timers",
-  "waiting-work",
-];
+const CONTINUATIONS = ["payments", "presence", "second-deploy", "streams", "tenants", "timers-and-messages"];
 
 test("every guide has a program here, or continues another one", () => {
   const guides = [...Object.keys(PROGRAMS), ...CONTINUATIONS].filter((guide) => !guide.includes("."));

@@ -1,6 +1,6 @@
 /**
  * Random orders under drains, kills and rollbacks, in virtual time, against a model that knows only what
- * docs/guides/streams.md and object-servers.md promise of background work, timers, messages and erasures.
+ * docs/guides/streams.md and docs/reference/objects.md promise of background work, timers, messages and erasures.
  */
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
