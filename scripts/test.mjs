@@ -271,6 +271,7 @@ async function releaseCheck() {
   for (const [name, script, ...args] of [
     ["the site", "scripts/site.mjs", "--build"],
     ["the site's search", "site/check-search.mjs"],
+    ["the site in a browser", "site/check-pages.mjs"],
   ])
     await step(name, async () => {
       const child = spawn(process.execPath, [join(ROOT, script), ...args], { stdio: "inherit" });

@@ -14,6 +14,7 @@ const MIN_SHARE = 0.85;
 
 const here = (path) => new URL(path, import.meta.url);
 
+const { base } = JSON.parse(readFileSync(here("pages/site.json"), "utf8"));
 const questions = readFileSync(here("questions.txt"), "utf8")
   .split(/\r?\n/)
   .filter((line) => /^[^#]/.test(line))
@@ -33,9 +34,12 @@ const index = MiniSearch.loadJSON((await import(here(`dist/assets/chunks/${chunk
   ...options,
 });
 
+/** The address of the home page ends with a slash. */
+const pageOf = (id) => id.slice(base.length).replace(/(\.html)?(#.*)?$/, "") || "index";
+
 const missed = questions.filter(({ question, pages }) => {
   const hits = index.search(question).slice(0, FIRST_HITS);
-  return !hits.some(({ id }) => pages.some((page) => id.includes(`/${page}.html`)));
+  return !hits.some(({ id }) => pages.includes(pageOf(id)));
 });
 for (const { question } of missed) console.log(`missed: ${question}`);
 const answered = questions.length - missed.length;

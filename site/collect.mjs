@@ -9,6 +9,7 @@ import { EXPERIMENTS, renderExperiment } from "../scripts/experiment-pages.mjs";
 import { apiDetails } from "./api/pages.mjs";
 import { mapLinks } from "./markdown.mjs";
 
+const GLOSSARY = "docs/concepts/glossary.md";
 const IMAGE = /\.(svg|png|jpg|gif|webp)$/;
 
 const read = (path) => readFileSync(join(ROOT, path), "utf8");
@@ -33,10 +34,14 @@ function contentOf(path) {
 /** The package has neither sources nor experiments, so the course can only name them. The site has both. */
 const linkedChapter = (page) =>
   page
-    .replace(/`(src\/[\w./-]+)`/g, "[$&](../../$1)")
+    .replace(/`(src\/[\w./-]+\.\w+)`/g, "[$&](../../$1)")
     .replace(/`npm run experiments (\w+)`/g, "[$&](../../experiments/$1.md)")
     .replace(/^\*\*Lesson:\*\* \[(.+)\]\(.+#lesson=(.+)\)$/gm, "```lesson\n$2 $1\n```")
     .replace(/^/, "---\naside: false\npageClass: chapter\n---\n");
+
+/** Gives each term a heading, and with it an address and a result of its own in the search. */
+const withHeadings = (glossary) =>
+  `---\noutline: 2\n---\n${glossary.replace(/^- \*\*(.+?)\.\*\* /gm, "\n### $1\n\n")}`;
 
 /** Puts the details of `NAME.md#section` at `NAME/section.md`, and links the section's heading to them. */
 function addDetails(files, name, details) {
@@ -54,6 +59,7 @@ export async function collect() {
     .map((path) => `docs/${path.replaceAll(sep, "/")}`);
   const files = new Map(manual.map((path) => [path, read(path)]));
   for (const path of manual) if (path.startsWith("docs/course/")) files.set(path, linkedChapter(read(path)));
+  files.set(GLOSSARY, withHeadings(read(GLOSSARY)));
   for (const name of EXPERIMENTS)
     for (const [path, content] of await renderExperiment(name)) files.set(path, content);
   addDetails(files, "api", apiDetails(files.get("docs/reference/api.md")));

@@ -2,13 +2,13 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { preview } from "vite";
 import { build } from "vitepress";
 import { playgroundPage } from "../console/build-playground.mjs";
 import { fail, ROOT } from "../scripts/ensure.mjs";
 import { collect } from "./collect.mjs";
 import { deadLinks } from "./dead-links.mjs";
-import { homePage, sidebarOf } from "./navigation.mjs";
+import { folderPages, homePage, sidebarOf } from "./navigation.mjs";
+import { serve } from "./serve.mjs";
 
 const SITE = join(ROOT, "site");
 
@@ -26,6 +26,7 @@ console.log("collecting the manual and generating the reference …");
 const files = await collect();
 files.set("site.json", JSON.stringify({ base, description, version, sidebar: sidebarOf(files) }));
 files.set("index.md", homePage(files.get("contents.md"), description));
+for (const [path, html] of folderPages(files, base)) files.set(`public/${path}`, html);
 files.set("public/logo.svg", readFileSync(join(ROOT, "console/src/app/logo.svg")));
 files.set("public/course/playground/index.html", await playgroundPage());
 // Mermaid's own bundle spares the build its many modules.
@@ -45,7 +46,6 @@ if (dead.length > 0)
 console.log("written: site/dist");
 
 if (!flags.build) {
-  const address = { host: "127.0.0.1", port: Number(flags.port) };
-  const server = await preview({ root: SITE, base, configFile: false, appType: "mpa", preview: address });
+  const server = await serve(base, Number(flags.port));
   console.log(`serving ${server.resolvedUrls.local[0]} until Ctrl-C`);
 }

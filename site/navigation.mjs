@@ -59,3 +59,18 @@ export function homePage(contents, tagline) {
   const settings = { layout: "home", hero: { name: "Kvorum", tagline, actions } };
   return `---\n${JSON.stringify(settings)}\n---\n${introduction.replace(/^(- \*\*.+?)\.\*\*/gm, "$1**")}`;
 }
+
+/**
+ * An `index.html` for each folder, which people reach by shortening an address. It leads to the folder's own page, or
+ * else to its section of the contents.
+ * @type {(site: Map<string, string | Buffer>, base: string) => [path: string, html: string][]}
+ */
+export function folderPages(site, base) {
+  const pages = [...site.keys()].filter((path) => /^(?!source\/).*\/.*\.md$/.test(path));
+  return [...new Set(pages.map((path) => posix.dirname(path)))].map((folder) => {
+    const own = [`${folder}/README`, folder].find((page) => site.has(`${page}.md`));
+    const address = base + (own === undefined ? `contents.html#${folder}` : `${own}.html`);
+    const head = `<title>Kvorum</title><meta http-equiv="refresh" content="0; url=${address}">`;
+    return [`${folder}/index.html`, `<!doctype html>${head}<a href="${address}">Continue</a>`];
+  });
+}

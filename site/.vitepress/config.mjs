@@ -26,7 +26,8 @@ function plainMarkdown(md) {
   const { fence } = rules;
   rules.html_inline = (tokens, index) => {
     const { content } = tokens[index];
-    return HTML.test(content) ? content : md.utils.escapeHtml(content);
+    // Plugins also use this token for what is no tag, such as the entity in a heading's anchor.
+    return !content.startsWith("<") || HTML.test(content) ? content : md.utils.escapeHtml(content);
   };
   // Vue would evaluate double braces.
   for (const name of ["text", "code_inline", "code_block"]) {

@@ -3,6 +3,13 @@
  * search indexes them with the page's introduction, and never shows them. The lists are model-written.
  */
 export const KEYWORDS = {
+  index: `What is Kvorum? What is this? overview introduction, get started, license, free of charge for commercial use,
+    price`,
+  changelog: `what is new, what has changed in version release notes, breaking changes`,
+  "start/tutorial": `get started, install set up, first application, beginner, new project`,
+  "start/alternatives": `should I use this or postgres mysql mongodb sqlite redis etcd firebase, compare, better worse,
+    instead, why not, right for my project, when not to use`,
+
   "course/two-copies": `keep two databases copies in sync identical same value, stateful, broadcast an update to
     everyone is not enough, dropped message, omission failure, byzantine, inconsistent diverge drift apart, why replicate,
     lying malicious node sends false information, kinds of failures`,
@@ -62,13 +69,17 @@ export const KEYWORDS = {
   "guides/timers-and-messages": `cron, schedule, periodic recurring task, daily nightly hourly, delay, reminder alarm`,
   "guides/transactions": `change several keys atomically, all or nothing, acid, rollback`,
 
+  "reference/limits": `limit on the size length number of a key value object request, too big large long`,
+  "reference/platforms": `supported operating system, linux macos windows, required node.js version, bun deno, browsers`,
+
   "operating/backups": `save a nightly daily copy, snapshot dump, protect against mistakes disaster, bucket, offsite,
     cloud, archive`,
   "operating/restoring": `undo, deleted by accident mistake, recover data, go back to an earlier state, disaster`,
   "operating/clusters": `restart nodes one by one, rolling, patch, add remove replace a broken node, crashed node
     recovers, new ip address, too much memory, oom, clock skew ntp, refuses to start, see list nodes and leaders`,
-  "operating/console": `web ui, admin panel, gui, browse keys`,
-  "operating/deploying": `install set up in production, big size of nodes, hardware cpu memory, container, firewall,
+  "operating/console": `web ui, admin panel, gui, browse keys, see look at inspect my data`,
+  "operating/deploying": `docker, default ports to listen on,
+    install set up in production, big size of nodes, hardware cpu memory, container, firewall,
     service starts automatically at boot`,
   "operating/disks": `hard drive ssd storage volume, full, run out of space, failed broken, io error, sluggish lagging
     overloaded node holds up the rest, straggler, gray failure, latency spikes, damaged files, checksum, bit rot, power

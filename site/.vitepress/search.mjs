@@ -54,7 +54,13 @@ function tokenize(text, field) {
     choose: "pick|choice",
     evict: "eviction|throws? (?:out|away)",
     expire: "expiry|expiration",
-    limit: "maximum|largest",
+    limit: "max|maximum|largest|biggest|how (?:big|large|long|many|much)(?= (?:\\w+ ){0,2}(?:can|may)\\b)",
+    "get started": "quick ?start|first steps|hello world|where (?:do i|to) (?:begin|start)",
+    license: "licence|open source",
+    "connection refused": "econnrefused|(?:unable to|cannot|can't|can’t) connect",
+    "node.js version": "node(?:\\.?js)? version|version of node(?:\\.?js)?",
+    check: "validat(?:e[sd]?|ing|ion)",
+    macos: "mac|macbook|os ?x",
     lose: "lost|loss",
     write: "wrote|written",
     differ: "vs|versus|differences?|different",
@@ -77,9 +83,18 @@ function tokenize(text, field) {
   const anySynonym = new RegExp(`\\b(?:(${Object.values(SYNONYMS).join(")|(")}))\\b`, "g");
   const plain = text
     .toLowerCase()
-    .replace(/\b(can|won)['’]t\b|n['’]t\b|['’](s|re|ve|ll)\b/g, "")
-    .replace(anySynonym, (_, ...groups) => names[groups.findIndex(Boolean)]);
-  const words = (plain.match(/[\p{L}\p{N}]+(-[\p{L}\p{N}]+)*/gu) ?? []).filter((word) => !FILLER.has(word));
+    .replace(anySynonym, (_, ...groups) => names[groups.findIndex(Boolean)])
+    .replace(/\bwhat['’]s\b/g, "what is")
+    .replace(/\b(can|won)['’]t\b|n['’]t\b|['’](s|re|ve|ll)\b/g, "");
+  const wordsOf = (phrase) =>
+    (phrase.match(/[\p{L}\p{N}]+(-[\p{L}\p{N}]+)*/gu) ?? []).filter((word) => !FILLER.has(word));
+  // A question for a definition yields one more term, which only the same question in a page matches.
+  const DEFINITION =
+    /(?:^\s*|\? )(?:what (?:is|are)|define|meaning of|what does(?=[^?]* mean)) ([^?.]+)(?=\?|$)/g;
+  const definitions = [...plain.matchAll(DEFINITION)].map(
+    ([, term]) => `?${wordsOf(term).map(stem).join(" ")}`,
+  );
+  const words = wordsOf(plain);
   const parts = words
     .flatMap((word) => word.split("-"))
     .filter((word) => !FILLER.has(word))
@@ -88,26 +103,41 @@ function tokenize(text, field) {
   const wholes = words.filter((word) => word.includes("-")).map(stem);
   const pairs = field === "text" ? [] : parts.slice(1).map((word, i) => `${parts[i]} ${word}`);
   // The last term of a question is the one being typed, which also matches as a prefix.
-  return [...pairs, ...wholes, ...parts];
+  return [...definitions, ...pairs, ...wholes, ...parts];
 }
 
 /**
  * A newcomer wants the guides before the course and the reference, all of them before the internals, and a page
  * before its sections. The course still wins questions of theory, whose words the guides hardly use.
  */
-function boostDocument(id, _term, { titles }) {
-  if (/\/(internals\/|experiments\/|changelog)/.test(id)) return 0.35;
-  if (/\/reference\/(api|cli|routes|performance)\b/.test(id)) return 0.55;
+function boostDocument(id, term, { titles }) {
+  // Most guides mention some limit, but one page lists them all.
+  if (term === "limit" && id.includes("/reference/limits.")) return 3;
+  if (/\/(internals\/|experiments\/|changelog|contents)/.test(id)) return 0.35;
+  if (/\/reference\/(api|cli|commands|routes|performance)\b/.test(id)) return 0.55;
   return (/\/(course|reference)\//.test(id) ? 0.8 : 1) * (titles.length === 0 ? 1.3 : 1);
 }
 
 /** Source files, and overviews whose entries have pages of their own. */
-const NOT_INDEXED = /^(source\/|(contents|index|reference\/(api|routes|cli))\.md)/;
+const NOT_INDEXED = /^(source\/|reference\/(api|routes|cli)\.md)/;
+
+/** The home page has its title and its first sentence in its front matter. */
+const withHero = (html, { name, tagline }) => `<h1>${name}<a href="#VPContent"></a></h1>${tagline} ${html}`;
+
+/** Begins each entry of the glossary with the questions that it answers: for its term, and for those in italics. */
+const withQuestions = (html) =>
+  html.replace(/(<h3[^>]*>(.*?)<a .*?<\/h3>)(.*?)(?=<h[23]|$)/gs, (_, heading, title, text) => {
+    const others = [...text.matchAll(/<em>(.*?)<\/em>/g)].map(([, term]) => term);
+    const terms = [...title.split(/, | and /), ...others];
+    return `${heading}${terms.map((term) => `What is ${term.trim()}? `).join("")}${text}`;
+  });
 
 /** The HTML that is indexed: each of its headings becomes a result. */
 function indexedHtml(source, env, md) {
   if (NOT_INDEXED.test(env.relativePath)) return "";
-  const html = md.render(source.replace(/^```\w+/gm, "```"), env);
+  let html = md.render(source.replace(/^```\w+/gm, "```"), env);
+  if (env.relativePath === "index.md") html = withHero(html, env.frontmatter.hero);
+  if (env.relativePath === "concepts/glossary.md") html = withQuestions(html);
   const keywords = KEYWORDS[env.relativePath.replace(/\.md$/, "")] ?? "";
   return html
     .replace("</h1>", `</h1>${keywords} `)
@@ -125,12 +155,12 @@ export const search = {
       options: { tokenize },
       searchOptions: {
         boost: { title: 2, titles: 1, text: 2 },
-        // The words of a pair have counted already.
-        boostTerm: (term) => (term.includes(" ") ? 0.4 : 1),
+        // A definition comes first. The words of a pair have counted already.
+        boostTerm: (term) => (term.startsWith("?") ? 4 : term.includes(" ") ? 0.4 : 1),
         // Long sections and titles lose less than by default.
         bm25: { k: 1.5, b: 0.5, d: 0.3 },
         boostDocument,
-        fuzzy: (term) => (term.length > 5 && !term.includes(" ") ? 1 : false),
+        fuzzy: (term) => (term.length > 5 && !/[ ?]/.test(term) ? 1 : false),
         prefix: (_term, index, terms) => index === terms.length - 1,
         weights: { fuzzy: 0.2, prefix: 0.2 },
       },
