@@ -410,7 +410,15 @@ class FundedWallet extends Wallet {
     return `${this.balance} with ${this.holds.size} held`;
   }
 }
-const renting = { wallets: served(FundedWallet, { shards: 1 }), rentals: served(Rental, { shards: 1 }) };
+class WatchedRental extends Rental {
+  isIdle() {
+    return servedContext().undelivered === 0;
+  }
+}
+const renting = {
+  wallets: served(FundedWallet, { shards: 1 }),
+  rentals: served(WatchedRental, { shards: 1 }),
+};
 
 test("racing rentals hold no more than the wallet has, pay once, and an abandoned hold expires", () =>
   simulateTakeovers(renting, async ({ db, inTakeovers, until, fastForward }) => {
@@ -457,6 +465,9 @@ test("under faults, a restored wallet gets each settlement once, and a restored 
     await rental("late").begin("ada");
     await rental("late").end(300);
     await has("4679 with 1 held");
+    // A settlement whose receipt is still on its way would reach the restored wallet by itself.
+    for (const name of ["spanning", "late"])
+      await until(`${name} has its receipt`, () => rental(name).isIdle());
     await restore({ object: ["wallets:ada"] });
     await has("4999 with 2 held");
     for (let round = 0; round < 2; round++)

@@ -102,77 +102,82 @@ test("every TypeScript block of the guide is in this file", () => {
 const seeds = extent({ gate: 1, soak: 10 });
 const onError = (): void => {};
 
-test("the reverse release converts what a lossy canary has migrated, and leaves all else as it was", () => {
-  class First {
-    withdrawals = 0;
-    sessions = table<{ wh: number }>();
+test.each([false, true])(
+  "the reverse release converts only what a lossy canary has migrated (faults: %s)",
+  (hasFaults) => {
+    class First {
+      withdrawals = 0;
+      sessions = table<{ wh: number }>();
 
-    add(wh: number): void {
-      this.withdrawals++;
-      this.sessions.add({ wh });
+      add(wh: number): void {
+        this.withdrawals++;
+        this.sessions.add({ wh });
+      }
+      ping(): void {}
+      async read(): Promise<object> {
+        const { sessions, ...fields } = this;
+        return { ...fields, rows: (await sessions.first(9)).map(({ value }) => value) };
+      }
     }
-    ping(): void {}
-    async read(): Promise<object> {
-      const { sessions, ...fields } = this;
-      return { ...fields, rows: (await sessions.first(9)).map(({ value }) => value) };
-    }
-  }
-  class Lossy {
-    retractions = 0;
-    sessions = table<{ kwh: number }>({ migrations: { 2: ({ wh }) => ({ kwh: Math.round(wh / 1000) }) } });
+    class Lossy {
+      retractions = 0;
+      sessions = table<{ kwh: number }>({ migrations: { 2: ({ wh }) => ({ kwh: Math.round(wh / 1000) }) } });
 
-    ping(): void {}
-    async touch(): Promise<void> {
-      this.retractions += 10;
-      await this.sessions.first(1);
+      ping(): void {}
+      async touch(): Promise<void> {
+        this.retractions += 10;
+        await this.sessions.first(1);
+      }
     }
-  }
-  class Reverse extends First {
-    override sessions = table<{ wh: number }>({
-      migrations: { 2: null, 3: ({ kwh = 0, ...others }) => ({ wh: kwh * 1000, ...others }) },
-    });
-  }
-  const first = { polls: served(First) };
-  const canary = {
-    polls: served(Lossy, {
-      version: 2,
-      migrations: {
-        2: ({ withdrawals, ...others }) => ({ ...others, retractions: Math.min(withdrawals, 1) }),
-      },
-    }),
-  };
-  const reverse = {
-    polls: served(Reverse, {
-      version: 3,
-      migrations: {
-        2: null,
-        3: ({ retractions = 0, ...others }) => ({ withdrawals: retractions, ...others }),
-      },
-    }),
-  };
-  return simulateOperations({ keyspaces: first, seeds }, async ({ db, connect: client, deploy, sleep }) => {
-    await deploy(first, async (own) => [await own.polls.serve({ onError })]);
-    for (const name of ["touched", "untouched"])
-      for (const wh of [1234, 5678]) await db.polls.get(name).call.add(wh);
-    await deploy(canary, async (own) => [await own.polls.serve({ onError })]);
-    await (await client({ keyspaces: canary })).polls.get("touched").call.touch();
-    const deployed = new AbortController();
-    const keepCalling = async (): Promise<void> => {
-      for (; !deployed.signal.aborted; await sleep(100)) await db.polls.get("touched").call.ping();
+    class Reverse extends First {
+      override sessions = table<{ wh: number }>({
+        migrations: { 2: null, 3: ({ kwh = 0, ...others }) => ({ wh: kwh * 1000, ...others }) },
+      });
+    }
+    const first = { polls: served(First) };
+    const canary = {
+      polls: served(Lossy, {
+        version: 2,
+        migrations: {
+          2: ({ withdrawals, ...others }) => ({ ...others, retractions: Math.min(withdrawals, 1) }),
+        },
+      }),
     };
-    await Promise.all([
-      keepCalling(),
-      deploy(reverse, async (own) => [await own.polls.serve({ onError })]).then(() => deployed.abort()),
-    ]);
+    const reverse = {
+      polls: served(Reverse, {
+        version: 3,
+        migrations: {
+          2: null,
+          3: ({ retractions = 0, ...others }) => ({ withdrawals: retractions, ...others }),
+        },
+      }),
+    };
+    const options = { keyspaces: first, seeds, ...(!hasFaults && { faults: [] }) };
+    return simulateOperations(options, async ({ db, connect: client, deploy, sleep }) => {
+      await deploy(first, async (own) => [await own.polls.serve({ onError })]);
+      for (const name of ["touched", "untouched"])
+        for (const wh of [1234, 5678]) await db.polls.get(name).call.add(wh);
+      await deploy(canary, async (own) => [await own.polls.serve({ onError })]);
+      await (await client({ keyspaces: canary })).polls.get("touched").call.touch();
+      const deployed = new AbortController();
+      const keepCalling = async (): Promise<void> => {
+        for (; !deployed.signal.aborted; await sleep(100)) await db.polls.get("touched").call.ping();
+      };
+      await Promise.all([
+        // Faults can kill all servers of version 3, and calls then fail as the guide says.
+        hasFaults || keepCalling(),
+        deploy(reverse, async (own) => [await own.polls.serve({ onError })]).then(() => deployed.abort()),
+      ]);
 
-    const { polls } = await client({ keyspaces: reverse });
-    expect((await polls.upgrade()).failed).toEqual([]);
-    expect([await polls.get("touched").call.read(), await polls.get("untouched").call.read()]).toEqual([
-      { withdrawals: 11, rows: [{ wh: 1000 }, { wh: 6000 }] },
-      { withdrawals: 2, rows: [{ wh: 1234 }, { wh: 5678 }] },
-    ]);
-  });
-});
+      const { polls } = await client({ keyspaces: reverse });
+      expect((await polls.upgrade()).failed).toEqual([]);
+      expect([await polls.get("touched").call.read(), await polls.get("untouched").call.read()]).toEqual([
+        { withdrawals: 11, rows: [{ wh: 1000 }, { wh: 6000 }] },
+        { withdrawals: 2, rows: [{ wh: 1234 }, { wh: 5678 }] },
+      ]);
+    });
+  },
+);
 
 class Charger {
   wh = 0;
