@@ -123,8 +123,9 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
       "connecting\n",
     );
   },
-  async playground(guide) {
-    await shell(commandsOf(codeOf(guide, "sh")[0]!)[1]!);
+  async "course.Playground"() {
+    const course = readFileSync(join(ROOT, "docs/course/README.md"), "utf8");
+    await shell(/^npx kvorum playground --out .*/m.exec(course)![0]);
     expect(existsSync(join(project.folder, "site/index.html"))).toBe(true);
   },
   async postgres(guide) {
