@@ -16,7 +16,7 @@ const blocksOf = (language: string): string[] =>
   [...GUIDE.matchAll(new RegExp(`^\`{3}${language}\\n([^]*?)^\`{3}`, "gm"))].map(([, block]) => block!);
 
 test("every code block of the guide is in this file", () => {
-  expect(blocksOf("ts")).toHaveLength(6);
+  expect(blocksOf("ts")).toHaveLength(5);
   for (const block of blocksOf("ts")) expect(read(import.meta.url)).toContain(block);
 });
 
@@ -95,11 +95,6 @@ async function backfill(db: Db, tenant: string) {
     await db.tickets.get(name).call.publish();
 }
 
-async function removeTenant(db: Db, tenant: string) {
-  for (const objects of [db.tickets, db.inboxes, db.teams])
-    for await (const name of objects.list({ prefix: `${tenant}/` })) await objects.delete(name);
-}
-
 const [ERASED, KEPT] = ["zofia.quix@erased.example", "bjorn.wemp@kept.example"];
 
 async function startCluster() {
@@ -137,7 +132,7 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
     }
     return out() + err();
   }
-  const [listing, restoring, checking, moving] = blocksOf("sh");
+  const [listing, restoring, removing, checking, moving] = blocksOf("sh");
   const { db } = old;
   const servers = await old.serve();
   const app = gateway(db, {
@@ -158,7 +153,7 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
   expect(await shell(listing!)).toMatch(/inboxes:acme\/main[^]*tickets:acme\/2/);
 
   await shell("kvorum backup backups");
-  await removeTenant(db, "acme");
+  await shell(`${removing!.trim()} --yes --wait 1s`);
   expect((await shell("kvorum object ls")).match(/\w+:acme\S*/g)).toEqual(["tickets:acme2/1"]);
   const [dryRun, restore] = restoring!.replaceAll(/ --at \S+/g, "").split("\n");
   expect(await shell(dryRun!)).toMatch(/add\(\) will repeat the keys .* in the tables tickets.comments$/m);
