@@ -385,6 +385,14 @@ groups:
             `kvorum object waiting KEYSPACE` shows the objects, the reasons and the remedies, and `kvorum
             object retry KEYSPACE --all` runs the work now.
 
+      - alert: KvorumListIncomplete
+        expr: max by (cluster, keyspace) (kvorum_waiting_lists) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: Lists of the objects in {{ $labels.keyspace }} may lack rows, or have wrong ones.
+          description: A server should have checked them by now. `kvorum doctor` says what keeps it from that.
+
       - alert: KvorumQueueStalled
         expr: >-
           max by (cluster, keyspace, queue) (kvorum_queue_oldest_age_seconds unless kvorum_queue_paused ==

@@ -6,6 +6,7 @@ import type { Site } from "../core/replication/mesh.ts";
 import type { ReplicaDescription } from "../core/replication/replica-description.ts";
 import type { BackupFailure, BackupStatus } from "./backups.ts";
 import type { KeyspaceInfo } from "./keyspaces.ts";
+import type { IncompleteLists } from "./objects/lists.ts";
 import type { WaitingSummary } from "./objects/waiting.ts";
 import type { PlacementStatus } from "./plan.ts";
 import type { QuarantineInfo } from "./quarantine.ts";
@@ -263,6 +264,8 @@ export interface NodeStatus {
   readonly shardAdvice?: readonly ShardAdvice[];
   /** Of the whole cluster. Only present where it was asked for, since it has to be read from the keyspaces. */
   readonly waitingWork?: readonly WaitingSummary[];
+  /** With `waitingWork`: the lists across objects that may be wrong. */
+  readonly incompleteLists?: readonly IncompleteLists[];
   /** The keyspaces that could not be read for `waitingWork`. */
   readonly waitingWorkUnknown?: readonly string[];
   /** What this node's clients have sent to keyspaces of one shard in the last five to ten minutes. */

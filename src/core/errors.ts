@@ -352,6 +352,12 @@ export const ERRORS = {
     sentence: "The object was deleted while this copy was open.",
     hint: "Open it again to begin anew, or wait until it is restored.",
   },
+  "no-object": {
+    definite: true,
+    status: 404,
+    sentence: "The object does not exist.",
+    hint: "Check its name, or create it by a method that its class names in createdBy.",
+  },
   nondeterministic: {
     definite: true,
     status: 422,

@@ -190,6 +190,7 @@ export { MethodError } from "../objects/state/errors.ts";
 export { plainCopy } from "../objects/classes/plain-copy.ts";
 export { PublicError } from "../objects/classes/public-error.ts";
 export {
+  type ListTable,
   table,
   type Table,
   type TableEntry,
@@ -208,6 +209,7 @@ export { ObjectError } from "../objects/served/base/object-error.ts";
 export type { ObjectServerOptions } from "../objects/served/options.ts";
 export { type Messages, type ServedContext, servedContext } from "../objects/served/context.ts";
 export type { BackgroundWork } from "../objects/served/schedule/work-draft.ts";
+export type { ListEntry } from "../objects/classes/listed.ts";
 export type { EndedWork } from "../objects/served/timers/table.ts";
 export type { MessageRefusal, RefusedMessage, SendOptions } from "../objects/served/messaging/draft.ts";
 export type { TimerInfo, TimerOptions, Timers } from "../objects/served/timers/draft.ts";

@@ -12,6 +12,7 @@ const SHARED_KEYS: ReadonlySet<string> = new Set([
   served.SIGNATURES_KEY,
   served.ALARMS_KEY,
   served.SOCKETS_KEY,
+  served.LISTS_KEY,
   VISITS_KEY,
   REVOCATIONS_KEY,
 ]);

@@ -24,6 +24,7 @@ const REQUEST_KINDS = [
   "views",
   "retry",
   "discard",
+  "relist",
 ] as const;
 
 export interface Request {

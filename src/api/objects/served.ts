@@ -23,6 +23,9 @@ export const ALARMS_KEY = "alarms";
 /** A sorted set of the sockets that are owed an `onClose`, scored by their servers. */
 export const SOCKETS_KEY = "sockets";
 
+/** A hash by which servers and nodes tell whether the lists of objects are complete (`lists.ts`). */
+export const LISTS_KEY = "served/lists";
+
 /** A member of `ALARMS_KEY`. `id` is that of the alarm. */
 export const dueMember = (object: string, id: string): string => `${id}:${object}`;
 
@@ -150,7 +153,12 @@ export interface Progress {
   /** A timer that is past its time because its method takes long, and by when that run has to be committed. */
   readonly running?: { readonly timer: string; readonly server: string; readonly until: number } | undefined;
   readonly tables?: StoredTables | undefined;
+  /** The last row that it has sent to each list. */
+  readonly sentRows?: readonly SentRow[] | undefined;
 }
+
+/** The table of a list, and the digest of a row. An array, since each commit writes it. */
+export type SentRow = readonly [keyspace: string, object: string, table: string, digest: string];
 
 export interface Wake {
   /** Milliseconds since 1970. */

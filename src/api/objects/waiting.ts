@@ -16,6 +16,7 @@ export const REMEDIES = {
   paused: "Look in the servers' logs for why they ended. A deploy or a retry ends the pause.",
   index: "It runs once the index is built.",
   "no-trigger": "Deploy a class that has the trigger, or raise its version to give the trigger up.",
+  listing: "Its lists keep its last row. Deploy a mended class, or change the object.",
   "no-server": "Start a program that serves the class, with at least the object's version.",
   overdue: "Look in the log of its server: the object may fail to load, or the server may be overloaded.",
 } as const;
@@ -25,7 +26,7 @@ export type Cause = keyof typeof REMEDIES;
 export interface Waiting {
   /** Names it among the work of its object, for a retry or a discard. */
   readonly id: string;
-  readonly kind: "timer" | "message" | "work" | "trigger";
+  readonly kind: "timer" | "message" | "work" | "trigger" | "listing";
   /** Such as "The timer expire()". */
   readonly what: string;
   readonly method?: string | undefined;

@@ -2,6 +2,7 @@
  * Diagnoses a cluster's problems and gives advice. Uses only the statuses of the nodes that answer, so it
  * needs no majority.
  */
+import type { IncompleteLists } from "../../api/objects/lists.ts";
 import type { WaitingSummary } from "../../api/objects/waiting.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
@@ -119,6 +120,7 @@ export function diagnose(
     ),
   );
   found.push(...statuses.flatMap(({ waitingWork = [] }) => waitingWork.map(waitingProblem)));
+  found.push(...statuses.flatMap(({ incompleteLists = [] }) => incompleteLists.map(listProblem)));
   const isShown = ({ code }: Note): boolean => !ignored.includes(code);
   const problems = [...found, ...further].filter(isShown);
   const notes = [
@@ -182,6 +184,19 @@ function waitingProblem({ keyspace, objects, oldest }: WaitingSummary): Problem 
     `Work waits in ${plural(objects, "object")} of ${keyspace}, ` +
       `in ${JSON.stringify(object)} for ${formatAge(ageMilliseconds)}. ${what}: ${reason}`,
     `${remedy} See \`kvorum object waiting ${keyspace}\`.`,
+  );
+}
+
+function listProblem({ keyspace, lists, state, reason }: IncompleteLists): Problem {
+  const advice = {
+    "under-way": "It ends by itself, after about a minute for each 100,000 objects.",
+    stuck: `The servers try again. See \`kvorum object waiting ${keyspace}\`.`,
+    "no-server": "Start a program that serves the class. It then mends them.",
+  }[state];
+  return warning(
+    "list-incomplete",
+    `The rows of ${keyspace} in ${lists.join(", ")} may be incomplete. ${reason}`,
+    advice,
   );
 }
 

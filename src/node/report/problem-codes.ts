@@ -76,6 +76,8 @@ export const PROBLEM_CODES = {
     "more-shards": "A note: a keyspace with one shard has grown large, or leaves nodes without work.",
     quarantined: "A request is being refused, because it has crashed or stalled a process.",
     "work-waits": "Timers, messages or other work of served objects cannot run.",
+    "list-incomplete":
+      "A list of served objects may lack rows or have wrong ones, until a server has checked it.",
     "waiting-work-unknown":
       "A note: a keyspace did not answer in time, so work of its served objects may wait unreported.",
     "numbers-running-out":

@@ -5,6 +5,7 @@ import { InvalidValueError } from "../../client/errors.ts";
 import type { StandardSchema } from "../../client/schema/standard-schema.ts";
 import { validate } from "../../client/schema/validate.ts";
 import { readable } from "../../client/user-code.ts";
+import { fnv1a } from "../../core/encoding/fnv.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { signatureOf } from "./releases/method-signature.ts";
 import type { KnownSignature } from "./releases/signature.ts";
@@ -29,6 +30,7 @@ import { unstorable, utf8Length } from "../state/values/storable.ts";
 import type { ValueClass, ValueClasses } from "../state/values/value-classes.ts";
 import { computedMethod } from "./computed.ts";
 import { DEFAULT_MAX_ARGUMENT_BYTES, decodeValue, encodeArguments, tooLarge } from "./encoding.ts";
+import { type DeclaredList, declaredLists } from "./listed.ts";
 import { type Declared, declaredIn, membersOfClass } from "./outline.ts";
 import { idOfCode, idOfName, isNamed, MAX_RELEASE_LENGTH, type Release } from "./releases/release.ts";
 import type { MethodName, ObjectClass, Schemas } from "./types.ts";
@@ -55,6 +57,16 @@ export interface ClassOptions<T> {
    * generator `_answer`, however that has ended. It gets the work's arguments, and `servedContext().ended`.
    */
   readonly endings?: Readonly<Record<string, string>>;
+  /**
+   * For a served class: only these methods create an object. Any other call, read or message to an object that does
+   * not exist fails with `no-object`. Default: every call that changes something creates its object.
+   */
+  readonly createdBy?: readonly (MethodName<T> | "onConnect")[];
+  /**
+   * For a served class: `{ _listing: "sites.chargers" }` keeps a row for each object, under its name, in the table
+   * `chargers` of an object of `sites`. `_listing()` reads only fields, and returns `{ in: siteName, row }` or nothing.
+   */
+  readonly listed?: Readonly<Record<string, `${string}.${string}`>>;
   /** The classes whose instances may be in the state, in arguments and in results. Their keys are stored. */
   readonly classes?: Readonly<Record<string, ValueClass>>;
   /**
@@ -117,6 +129,8 @@ export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   readOnly: "reads queries",
   batchWrites: "batch groupCommit shareCommits",
   endings: "",
+  createdBy: "",
+  listed: "",
   classes: "types",
   computed: "",
   transient: "ephemeral volatile",
@@ -169,6 +183,9 @@ export class Definition<T extends object = object> {
   readonly methods: readonly string[];
   /** The names of the endings, by those of their generators. */
   readonly endings: ReadonlyMap<string, string>;
+  /** Null if any method may create an object. */
+  readonly createdBy: readonly string[] | null = null;
+  readonly lists: readonly DeclaredList[];
   readonly classes: ValueClasses;
   readonly transient: readonly string[];
   /** What runs in the place of each computed method. Null without any. */
@@ -223,6 +240,18 @@ export class Definition<T extends object = object> {
     this.transient = namesIn("transient", options.transient ?? []);
     this.#stored = namesIn("stored", options.stored ?? []);
     this.endings = this.#checkedEndings(options.endings ?? {});
+    if (replicated && (options.createdBy ?? options.listed) !== undefined)
+      throw badRequest("createdBy and listed are for served classes.");
+    this.lists = declaredLists(options.listed ?? {}, this.#functions);
+    if (options.createdBy !== undefined) {
+      const eligible = [...this.methods, ...(this.has("onConnect") ? ["onConnect"] : [])];
+      this.createdBy = namesIn("createdBy", options.createdBy, eligible);
+      const unfit = this.createdBy.find((name) => this.isReadOnly(name) || this.isStream(name));
+      if (unfit !== undefined || this.createdBy.length === 0)
+        throw badRequest(
+          "createdBy names at least one method, and none that is in readOnly or is a generator.",
+        );
+    }
     this.classes = valueClassesOf(options.classes);
     for (const name of this.methods) checkCallable(Class, name, this.functionOf(name), replicated);
     if (options.computed !== undefined) {
@@ -308,6 +337,16 @@ export class Definition<T extends object = object> {
   /** The names of its tables, if they are `declared`. */
   get tables(): readonly string[] | null {
     return this.declared?.tables ?? null;
+  }
+
+  /** Differs between builds whose listings are written differently. Equal ones may still call other code. */
+  get listingDigest(): string {
+    const texts = this.lists.map((list) => [
+      list.keyspace,
+      list.table,
+      String(this.#functions.get(list.method)),
+    ]);
+    return fnv1a(JSON.stringify(texts)).toString(36);
   }
 
   /** Whether the class has this method or hook. */

@@ -22,6 +22,8 @@ export interface Declared {
   /** Includes the tables. */
   readonly transient: readonly string[];
   readonly tablesHaveSteps: boolean;
+  /** The keyspaces whose objects its tables list, by table. */
+  readonly lists: ReadonlyMap<string, string>;
 }
 
 export function declaredIn(initial: Initial): Declared {
@@ -32,6 +34,7 @@ export function declaredIn(initial: Initial): Declared {
     tables: [...tables.keys()],
     transient: [...initial.transient.keys()],
     tablesHaveSteps: [...tables.values()].some(({ migrations }) => migrations !== undefined),
+    lists: new Map([...tables].flatMap(([name, { of }]) => (of === undefined ? [] : [[name, of]]))),
   };
 }
 

@@ -1,6 +1,7 @@
 /** `table()`: a field of a served class whose rows stay in the cluster. docs/guides/tables.md has the user's view. */
 import { checkOptions } from "../../client/calls/check-options.ts";
 import { KvorumError } from "../../core/errors.ts";
+import { keyspaceNameOf } from "../../core/text/keyspace-name.ts";
 import { currentScope } from "../state/calls/scope.ts";
 import { refusal } from "../state/errors.ts";
 import type { Graph } from "../state/graph.ts";
@@ -73,7 +74,12 @@ export interface Table<Row> extends TableRows<Row> {
   sortedBy<Field extends FieldOf<Row>>(field: Field): TableRows<Row, Indexed<Row, Field> | TableEntry<Row>>;
 }
 
+/** A table whose rows Kvorum keeps, each under the name of a listed object. */
+export type ListTable<Row> = Omit<Table<Row>, "add" | "set" | "delete" | "clear">;
+
 export interface TableOptions<Row> {
+  /** Makes it a list of the objects of this keyspace, whose class names it in the option `listed`. Methods only read it. */
+  readonly of?: string;
   /** The fields to index. They hold strings, numbers, booleans, dates or null, or arrays of those. */
   readonly by?: readonly FieldOf<Row>[];
   /**
@@ -93,6 +99,7 @@ export interface TableOptions<Row> {
 }
 
 export interface TableDeclaration {
+  readonly of?: string | undefined;
   readonly by: readonly string[];
   readonly migrations: Migrations | undefined;
   readonly onChange: string | undefined;
@@ -173,19 +180,30 @@ function opened(field: TableField): Table<unknown> {
   throw badRequest("This table is not a field of the running object. Only the constructor can make one.");
 }
 
+/** Declares a list as a field of a served class: `chargers = table<Row>({ of: "chargers", by: ["status"] })`. */
+export function table<Row>(options: TableOptions<Row> & { readonly of: string }): ListTable<Row>;
 /** Declares a table as a field of a served class: `messages = table<Message>({ by: ["author"] })`. */
+export function table<Row>(options?: TableOptions<Row>): Table<Row>;
 export function table<Row>(options: TableOptions<Row> = {}): Table<Row> {
   if ((options as { copy?: unknown } | null)?.copy === true)
     throw badRequest(
       "A table has no option copy. Where an object changes after add or set, store plainCopy(row).",
     );
   checkOptions(options, {
+    of: "",
     by: "index indexes indices",
     migrations: "migration upgrade steps",
     migrate: "",
     onChange: "trigger triggers onWrite",
   });
-  const { by = [], onChange } = options;
+  const { of, by = [], onChange } = options;
+  if (of !== undefined && typeof of !== "string")
+    throw badRequest(`of names the keyspace of the listed objects, as in table({ of: "chargers" }).`);
+  // A step could not tell an old row from one that a newer listed class has sent already.
+  if (of !== undefined && options.migrations !== undefined)
+    throw badRequest(
+      "A list has no migrations. Change the method that gives its rows, and all are sent anew.",
+    );
   if (!Array.isArray(by) || !by.every((field) => typeof field === "string"))
     throw badRequest(`by lists the fields to index, as in table({ by: ["author"] }).`);
   const migrations = migrationsOf(options);
@@ -193,7 +211,12 @@ export function table<Row>(options: TableOptions<Row> = {}): Table<Row> {
     throw badRequest(
       `onChange names a method that begins with _, so that no caller can call it: "_onMessage".`,
     );
-  return new TableField({ by: [...new Set(by)], migrations, onChange }) as unknown as Table<Row>;
+  return new TableField({
+    of: of && keyspaceNameOf(of),
+    by: [...new Set(by)],
+    migrations,
+    onChange,
+  }) as unknown as Table<Row>;
 }
 
 /** Throws `bad-request` unless the steps of each table fit the version and the steps of its class. */

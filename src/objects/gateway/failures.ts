@@ -13,6 +13,7 @@ const MAX_ISSUE_LENGTH = 500;
 const SHOWN_CODES: ReadonlySet<ErrorCode> = new Set([
   "idempotency-mismatch",
   "incompatible",
+  "no-object",
   "no-server",
   "outdated",
   "overloaded",

@@ -134,6 +134,8 @@ export class Session {
     const shown = shownFailure(thrown);
     if (shown !== null) return shown;
     const hidden = hiddenFailure(thrown);
+    // A mistyped name is the visitor's mistake.
+    if (hidden.code === "no-object") return hidden;
     // The page repeats the calls of an ended connection on its next one, and learns their outcomes there.
     if (!this.link.isEnded || hidden.code !== "unknown") this.core.reportRequest(what, keyspace, thrown);
     if (this.link.isLocal) return hidden;

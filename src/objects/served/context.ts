@@ -44,6 +44,8 @@ export type Messages<Keyspace> = 0 extends 1 & Keyspace
 export interface ServedContext<Db = Untyped> extends CallContext {
   /** The client that serves the object. `servedContext<typeof db>()` gives it its type. */
   readonly db: Db;
+  /** Whether the object did not exist when this call began. A method of `createdBy` also runs in one that does. */
+  readonly isNew: boolean;
   /** For `fetch` and the like. Aborts when the method times out, or its generator is cancelled or interrupted. */
   readonly signal: RealAbortSignal;
   /**
@@ -99,7 +101,7 @@ export interface ServedContext<Db = Untyped> extends CallContext {
   /**
    * Deletes the object's state, timers and background work when the call commits. A later call finds a new object. Its
    * messages still arrive, also those of the endings of its work, which run at the end of this call.
-   * Later writes are erased too. A timer that is set later belongs to the new object.
+   * Later writes are erased too. A timer that is set later belongs to the new object, or with `createdBy` fails the call.
    */
   readonly erase: () => void;
   /** The object's open WebSockets. */

@@ -37,6 +37,7 @@ import { Inventory } from "./caller/inventory.ts";
 import type { Outgoing } from "./caller/outgoing.ts";
 import { neverLeft, RequestSender } from "./caller/requests.ts";
 import { upgradeObject } from "./caller/upgrade.ts";
+import { checkLists } from "./lists/declarations.ts";
 import { servedReceiver } from "./messaging/wire.ts";
 import { outcomeOf } from "./network/answers.ts";
 import {
@@ -51,6 +52,7 @@ import {
 import { ServerHost } from "./host/host.ts";
 import { currentScope } from "../state/calls/scope.ts";
 import { callerAborted, currentRun, isInAbortedRun } from "./owner/run.ts";
+import { relist } from "./relisting/checker.ts";
 import { ObjectServer } from "./server.ts";
 import { iterable, readStream } from "./streams/reader.ts";
 import { streamOf } from "./streams/wire.ts";
@@ -119,7 +121,7 @@ export class ServedKeyspace<
   }
 
   /**
-   * Refers to an object, which is created by its first call. The options apply
+   * Refers to an object, which its first call creates, unless the class has `createdBy`. The options apply
    * to each call through this reference. The default timeout is 30 000 ms, or that of the client if longer.
    */
   get(name: string, options: ServedCallOptions = {}): ServedObject<T> {
@@ -169,6 +171,15 @@ export class ServedKeyspace<
     );
   }
 
+  /**
+   * Has a server compare the lists of these objects with them, and mend what differs. Servers do so by themselves after
+   * deploys, restores and imports. Resolves when the lists are complete. Rejects with `no-server`, or with `aborted` if
+   * a row cannot be sent.
+   */
+  relist(): Promise<void> {
+    return relist(this.#caller, this.#names);
+  }
+
   /** Makes this process one of the servers on which the objects live. Needs Node.js or Bun, but no port. */
   async serve(options: ObjectServerOptions<Dependencies> = {}): Promise<ObjectServer> {
     const declared = this.#classFor("Serving");
@@ -179,6 +190,11 @@ export class ServedKeyspace<
       const run = currentRun();
       if (run?.definition === definition) host.report(error, run.name, currentScope()!.method);
       else host.report(error);
+    });
+    checkLists(definition, this.#names.keyspace, (keyspace) => {
+      for (const handle of this.#caller.handles.values())
+        if (#names in handle && handle.#names.keyspace === keyspace) return handle.#definition;
+      return undefined;
     });
     contexts.earlierWrites = () => currentRun()?.earlierWrites();
     findRerunsWith(() => currentMaker()?.rerun);

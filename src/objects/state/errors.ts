@@ -16,6 +16,8 @@ export interface ErrorRecord {
   readonly stored?: true;
   /** Marks the failure of a timer or a message after direct writes, which a retry would make again. */
   readonly hasWritten?: true;
+  /** For a refused message: a later one with one of these methods ends its hold (../served/schedule/SPEC.md, SM6). */
+  readonly passedBy?: readonly string[];
   /** A run of the call may have changed something, such as another object (../served/SPEC.md, EF7). */
   readonly isIndefinite?: true;
   /** The method can await, and so a run that was lost with its server may have got further than this one. */
@@ -69,6 +71,10 @@ function withStack<E extends Error>(error: E, { frames, stored }: ErrorRecord): 
 
 /** Whether an idempotency key keeps the error. The cause of any other may have passed when the key comes again. */
 export const isFinal = ({ name }: ErrorRecord): boolean => name === "PublicError";
+
+/** Whether the call has found no object. An inner call's error that a method lets through does not count. */
+export const foundNoObject = ({ code, refused }: ErrorRecord): boolean =>
+  code === "no-object" && refused === true;
 
 const refusals = new WeakSet<object>();
 

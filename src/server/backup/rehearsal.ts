@@ -58,7 +58,7 @@ export function rehearse(
         server.onFatal(fail);
       });
       const plan = { manifest, transfers, code: true, users: true, merges: false, floor: 0 };
-      restore = new Restore(new Restores(server.node), repository, plan, supervision);
+      restore = new Restore(new Restores(server.node, { isExactCopy: true }), repository, plan, supervision);
       await restore.run();
       copy = (await takeBackup(new Backups(new Holder(server.node)), [], scratch, supervision)).manifest;
     } finally {

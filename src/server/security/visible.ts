@@ -37,6 +37,9 @@ export function visibleStatus(status: NodeStatus, access: Access): NodeStatus {
     ...(status.waitingWork && {
       waitingWork: status.waitingWork.filter(({ keyspace }) => access.in(keyspace, "read")),
     }),
+    ...(status.incompleteLists && {
+      incompleteLists: status.incompleteLists.filter(({ keyspace }) => access.in(keyspace, "read")),
+    }),
     ...(status.waitingWorkUnknown && {
       waitingWorkUnknown: status.waitingWorkUnknown.filter((keyspace) => access.in(keyspace, "read")),
     }),

@@ -44,6 +44,7 @@ import { ServerScheduler } from "../capacity/scheduler.ts";
 import { FULL_HEAP_HINT } from "./grants.ts";
 import { ServerDrain } from "./drain.ts";
 import { DueSearch } from "./due-search.ts";
+import { ListChecker } from "../relisting/checker.ts";
 import { CLOSE } from "../owner/socket-connection.ts";
 import { SocketIndex } from "../sockets/socket-index.ts";
 import { Commits } from "../storage/commits.ts";
@@ -153,6 +154,7 @@ export class ServerHost implements HostServices {
   readonly #liveness: Liveness;
   readonly #dueSearches: readonly DueSearch[];
   readonly #waitingSweep: WaitingSweep;
+  readonly #listChecker: ListChecker | null;
   /** The objects that wait for the next heartbeat before they start a call. */
   readonly #stalled = new Set<string>();
   readonly #objects = new Map<string, LiveObject>();
@@ -201,6 +203,8 @@ export class ServerHost implements HostServices {
     );
     this.drain = new ServerDrain(this);
     this.#waitingSweep = new WaitingSweep(this, (error) => this.#reportOnce(error));
+    this.#listChecker =
+      definition.lists.length === 0 ? null : new ListChecker(this, (error) => this.#reportOnce(error));
     this.#liveness = new Liveness(this, terms, {
       onServers: (others) => this.#network.expect(others),
       onBeat: () => {
@@ -253,6 +257,7 @@ export class ServerHost implements HostServices {
       const passes = (error: unknown): boolean => isTransient(error) && driver.clock.now() < deadline;
       await retrying(driver, () => this.deploys.admit(), passes);
       await retrying(driver, () => this.secret.share(), passes);
+      if (this.#listChecker !== null) await retrying(driver, () => this.#listChecker!.start(), passes);
       this.#liveness.start();
       this.serving = await Serving.start(
         this.directory,
@@ -386,6 +391,7 @@ export class ServerHost implements HostServices {
     this.#isShutDown = true;
     for (const live of this.#unowned.values()) this.#drop(live);
     this.deploys.stop();
+    this.#listChecker?.stop();
     this.drain.close();
     this.streams.close();
     this.#admission.close();
@@ -575,6 +581,7 @@ export class ServerHost implements HostServices {
     this.socketIndex.tick();
     for (const search of this.#dueSearches) search.tick();
     this.#waitingSweep.tick();
+    this.#listChecker?.tick();
   }
 
   #tickScheduler(): void {

@@ -1,7 +1,7 @@
 /**
  * Answers the requests that only look at an object, beside its calls and without a write.
  *
- * An object that does not exist has its initial state. A caller without the class, or with only the role `call`,
+ * An object that does not exist has its initial state, which with `createdBy` only views get. A caller without the class, or with only the role `call`,
  * wakes a sleeping object, which takes a write to the directory.
  */
 import { type Answer, textOf } from "../../../api/objects/messages.ts";
@@ -17,6 +17,7 @@ import { errorFor, returned, threw } from "../network/answers.ts";
 import { readingSource } from "../streams/sources.ts";
 import { waitOfRead } from "../tables/unbuilt-index.ts";
 import { Feeds } from "../views/feeds.ts";
+import { checkExists } from "../owner/existence.ts";
 import { Run } from "../owner/run.ts";
 import { type CallTask, checkCall } from "../owner/tasks.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
@@ -81,6 +82,7 @@ async function read(activation: Activation, task: CallTask): Promise<Answer | nu
   let outcome: Applied;
   try {
     checkCall(host.definition, task);
+    checkExists(host, loaded, object.name, method);
     run.setCaller(task.request);
     if (host.definition.isStream(method))
       return host.streams.open(task, loaded, () => readingSource(loaded, task, run));

@@ -6,6 +6,7 @@ import type { Action } from "../../../api/objects/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { adopted } from "../../classes/releases/signature.ts";
 import { refusal } from "../../state/errors.ts";
+import { doubtLists, listOfMessage } from "../lists/sending.ts";
 import { findReceiver } from "../messaging/draft.ts";
 import type { Message } from "../messaging/sent.ts";
 import type { OwnedActivation } from "../owner/owned-object.ts";
@@ -31,6 +32,7 @@ export function actOn(activation: OwnedActivation, action: Action, args: string)
   const notes = schedule.waiting.all().filter(({ id }) => chosen?.has(id) ?? true);
   // Refused messages are sent again in their first order.
   const placeOf = ({ kind, key }: Note): number => (kind === "message" ? Number(key) : 0);
+  const rows = [...schedule.sent.all.values()].filter(listOfMessage);
   let done = 0;
   for (const note of notes.sort((a, b) => placeOf(a) - placeOf(b)))
     if (
@@ -39,6 +41,12 @@ export function actOn(activation: OwnedActivation, action: Action, args: string)
         : discard(activation, schedule, note, ids === null)
     )
       done++;
+  // A list would be wrong without its row, so that is sent anew.
+  const dropped = rows.filter((row) => !schedule.sent.all.has(row.id));
+  doubtLists(
+    activation.loaded,
+    dropped.flatMap((row) => listOfMessage(row) ?? []),
+  );
   queueMicrotask(() => object.guard(() => object.takeBack()));
   return done;
 }
@@ -52,6 +60,8 @@ function retry(activation: OwnedActivation, { timers, work, sent, waiting }: Sch
   const [{ kind, key }, now] = [note, host.time()];
   const signatureOf = ({ method, signature }: { method: string; signature?: string | undefined }) =>
     signature && adopted(signature, host.definition.signatures.get(method)?.text);
+  // The listing runs again as this call ends.
+  if (kind === "listing") return true;
   if (kind === "timer") {
     const timer = timers.get(key)!;
     // One that is due may have begun at a former owner, and its id keeps its calls from running twice.
@@ -89,6 +99,7 @@ function retry(activation: OwnedActivation, { timers, work, sent, waiting }: Sch
 function discard(activation: OwnedActivation, schedule: Schedule, note: Note, isAll: boolean): boolean {
   const { timers, sent } = schedule;
   const { kind, key } = note;
+  if (kind === "listing") return false;
   if (kind === "trigger") return note.cause === "failing" && activation.tables!.triggers.skipFailed(key);
   if (kind === "work") endWork(activation.object.host, schedule, key, { outcome: "discarded" });
   else if (kind === "timer") {

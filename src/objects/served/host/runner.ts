@@ -5,10 +5,10 @@ import type { Operation } from "../../../client/calls/operation.ts";
 import { invariant } from "../../../core/assert.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { refusalOf } from "../../classes/allow.ts";
-import { isEmptyJoin } from "../../classes/visit-calls.ts";
+import { isEmptyJoin, isLeave } from "../../classes/visit-calls.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { type Applied, failure } from "../../state/calls/applied.ts";
-import { isFinal, refusal } from "../../state/errors.ts";
+import { foundNoObject, isFinal, refusal } from "../../state/errors.ts";
 import { withFrames } from "../../state/calls/frames.ts";
 import { errorFor, failed, returned, threw } from "../network/answers.ts";
 import type { ObjectSockets } from "../sockets/object-sockets.ts";
@@ -20,6 +20,10 @@ import { waitOfCall } from "../tables/unbuilt-index.ts";
 import type { Activation } from "./activation.ts";
 import type { ObjectGrants } from "./grants.ts";
 import { endingsOwed, Erasure } from "../owner/erasure.ts";
+import { writesOfErasure } from "../lists/receiving.ts";
+import type { List } from "../lists/rows.ts";
+import { doubtLists } from "../lists/sending.ts";
+import { checkExists, checkStaysErased, isAbsent } from "../owner/existence.ts";
 import { Run } from "../owner/run.ts";
 import { type CallTask, checkCall, methodOf, type Task } from "../owner/tasks.ts";
 import { actOn } from "./retries.ts";
@@ -49,13 +53,19 @@ const skipsWrites = (): KvorumError =>
     ),
   );
 
+/** Such a task has nothing to undo in an object that is gone, and nobody to tell. */
+const isFarewell = (task: Task): boolean =>
+  task.kind === "socket"
+    ? task.hook === "onClose"
+    : task.kind === "call" && isLeave(task.origin, task.sequence);
+
 type RunningObject = StreamingObject & {
   readonly connections: ObjectSockets;
   readonly grants: ObjectGrants;
   paceCommit(): void;
 };
 
-/** What a task comes to. Without `args`, only the endings of a deletion run. */
+/** What a task comes to. Without `args`, no method runs: only triggers, or the endings of a deletion. */
 type Plan = { readonly method: string; readonly args: string | readonly unknown[] | null } | Applied;
 
 /** What commits with a task besides its reply. */
@@ -232,6 +242,7 @@ export class TaskRunner {
       if (refused !== null) answer = threw(errorFor(task, refused, host));
       if (answer === null && kind === "call" && definition.isStream(method)) {
         checkCall(definition, task);
+        checkExists(host, loaded, this.#object.name, method);
         const call = {
           id: task.id,
           method,
@@ -251,20 +262,29 @@ export class TaskRunner {
   }
 
   #plan(task: Task, run: Run, activation: Activation): Plan {
-    const { host, connections } = this.#object;
+    const [{ host, name }, { loaded }] = [this.#object, activation];
     if (task.verdict !== null) return failure(task.verdict);
     try {
-      const planned = activation.scheduleRunner.callOf(task, run);
-      if (planned !== null) return planned;
-      if (task.kind === "call") return this.#planCall(task, run, activation);
-      const args =
-        task.kind === "socket" && host.definition.has(task.hook)
-          ? connections.argumentsOf(task, activation.loaded)
-          : null;
-      return args === null ? unchanged("") : { method: methodOf(task), args };
+      const plan =
+        activation.scheduleRunner.callOf(task, run) ??
+        (task.kind === "call" ? this.#planCall(task, run, activation) : this.#planEvent(task, activation));
+      if ("ok" in plan || plan.args === null || !isAbsent(host.definition, loaded)) return plan;
+      if (isFarewell(task)) return unchanged("null");
+      checkExists(host, loaded, name, plan.method);
+      run.creates = true;
+      return plan;
     } catch (thrown) {
       return failure(thrown);
     }
+  }
+
+  #planEvent(task: Task, { loaded }: Activation): Plan {
+    const { host, connections, name } = this.#object;
+    // A socket must not stay open at an absent object for want of an `onConnect`.
+    if (task.kind === "socket" && task.hook === "onConnect") checkExists(host, loaded, name, task.hook);
+    const args =
+      task.kind === "socket" && host.definition.has(task.hook) ? connections.argumentsOf(task, loaded) : null;
+    return args === null ? unchanged("") : { method: methodOf(task), args };
   }
 
   #planCall(task: CallTask, run: Run, activation: Activation): Plan {
@@ -279,6 +299,10 @@ export class TaskRunner {
     if (loaded.replies.isErasedVisit(task)) return unchanged("null");
     if (kind === "retry" || kind === "discard")
       return unchanged(String(actOn(activation, kind, textOf(task.args!))));
+    if (kind === "relist") {
+      doubtLists(loaded, JSON.parse(textOf(task.args!)) as List[]);
+      return unchanged("null");
+    }
     if (kind === "upgrade") {
       tables?.upkeep.retry();
       tables?.triggers.resume(true);
@@ -304,6 +328,8 @@ export class TaskRunner {
       let error = outcome.ok ? null : outcome.error;
       if (!outcome.ok && run.delivery !== null) error = withFrames(outcome.error, outcome.thrown);
       if (error !== null && run.directWriteCount > 0) error = { ...error, hasWritten: true };
+      if (error !== null && run.delivery !== null && foundNoObject(error))
+        error = { ...error, passedBy: host.definition.createdBy! };
       const receipt = scheduleRunner.onEnded(task, run, error);
       if (!outcome.ok && task.kind !== "call" && task.kind !== "step")
         host.report(outcome.thrown, run.name, methodOf(task));
@@ -333,6 +359,7 @@ export class TaskRunner {
     try {
       if (erases && !run.hasEndedWork && endingsOwed(run, loaded.schedule).length > 0) throw dropsEnding();
       if (run.skipsEarlierWrites) throw skipsWrites();
+      if (erases) checkStaysErased(run);
       const blank = erases ? ObjectState.create(host.definition, name) : null;
       // An erasure has to remove the rows that triggers have got.
       if (!erases || run.tableDraft?.triggers.hasRun === true) tables?.save(run.tableDraft!, fields);
@@ -341,7 +368,9 @@ export class TaskRunner {
       applied.undo();
       return failure(thrown);
     }
+    if (run.creates && !erases) loaded.isBlank = false;
     if (erases) {
+      if (tables !== null) run.operations.push(...writesOfErasure(tables));
       tables?.erase(state, fields);
       followers?.onErased();
       generators?.interruptAll("its object was erased");

@@ -11,6 +11,7 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { type Backoff, pauseAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
+import { tableOfRows } from "../../classes/listed.ts";
 import type { Delivery, Encoded, Receipt, Receiver } from "../../classes/receiver.ts";
 import { firstServed, published } from "../../classes/releases/published.ts";
 import { isNamed } from "../../classes/releases/release.ts";
@@ -33,6 +34,8 @@ const DEPLOY_MS = 600_000;
 export interface SendingObject {
   readonly name: string;
   readonly host: Backend;
+  /** Whether a row waits to be sent once an earlier one has arrived. */
+  readonly awaitsReceipt: boolean;
   /** Resolves to whether all changes so far are committed. */
   committed(): Promise<boolean>;
   /** Runs `change` between two calls, for the next commit. Stays pending if the object is unloaded first. */
@@ -177,7 +180,8 @@ export class ChannelSender {
     }
     const ranAll = errors.length === channel.waiting.length && errors.every((error) => error === null);
     // No message waits for these receipts, so they commit with the next one, or with the channel's closing.
-    if (ranAll && channel.end === undefined) return void this.#sent.settle(channel, errors);
+    if (ranAll && channel.end === undefined && !this.#object.awaitsReceipt)
+      return void this.#sent.settle(channel, errors);
     await this.#update(() => {
       for (const refused of this.#sent.settle(channel, errors)) this.#object.onRefused(refused);
     });
@@ -260,7 +264,7 @@ export class ChannelSender {
 const holdsUp = ({ onRefused }: Message): boolean => onRefused === undefined;
 
 export const describe = ({ method, object, keyspace }: Message, sender: string): string =>
-  `The message ${method}() from ${JSON.stringify(sender)} to ${JSON.stringify(object)} of "${keyspace}"`;
+  `${tableOfRows(method) === null ? `The message ${method}()` : `The row for ${tableOfRows(method)}`} from ${JSON.stringify(sender)} to ${JSON.stringify(object)} of "${keyspace}"`;
 
 /**
  * Orders the receiver's releases by the sender's of the same names, as for a replicated class, which has no servers.

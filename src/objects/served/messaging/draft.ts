@@ -8,6 +8,7 @@ import { checkOptions } from "../../../client/calls/check-options.ts";
 import { nameText } from "../../../client/calls/name-text.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { decodeValue } from "../../classes/encoding.ts";
+import { tableOfRows } from "../../classes/listed.ts";
 import { RECEIVER, type Receiver } from "../../classes/receiver.ts";
 import { errorOf, refusal } from "../../state/errors.ts";
 import { type Drafting } from "../timers/draft.ts";
@@ -132,7 +133,7 @@ export class MessageDraft {
     );
   }
 
-  /** Without those whose `onRefused` has yet to be tried. */
+  /** Without the rows for lists, and those whose `onRefused` has yet to be tried. */
   refused(): RefusedMessage[] {
     if (this.#schedule === null) return [];
     const { sent, timers } = this.#schedule;
@@ -140,6 +141,7 @@ export class MessageDraft {
     return ids.flatMap((id) => {
       const refused = this.#refusalOf(id);
       if (refused === undefined || timers.get(timerOfRefused(id))?.failures === 0) return [];
+      if (tableOfRows(refused.message.method) !== null) return [];
       return {
         ...this.describe(refused),
         discard: () => this.discard(refused),

@@ -81,11 +81,20 @@ export class ChannelInbox {
   }
 }
 
-const shortened = ({ name, message, code, refused, frames, hasWritten }: ErrorRecord): ErrorRecord => ({
+const shortened = ({
+  name,
+  message,
+  code,
+  refused,
+  frames,
+  hasWritten,
+  passedBy,
+}: ErrorRecord): ErrorRecord => ({
   name,
   message: message.slice(0, MAX_ERROR_LENGTH),
   ...(code !== undefined && { code }),
   ...(refused !== undefined && { refused }),
   ...(frames !== undefined && { frames }),
   ...(hasWritten && { hasWritten }),
+  ...(passedBy && { passedBy }),
 });

@@ -1,7 +1,8 @@
 /** The messages that an object has sent, until their receivers have run them (../schedule/SPEC.md). */
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
+import { tableOfRows } from "../../classes/listed.ts";
 import type { Encoded } from "../../classes/receiver.ts";
-import type { ErrorRecord } from "../../state/errors.ts";
+import { type ErrorRecord, foundNoObject } from "../../state/errors.ts";
 import { withoutFrames } from "../../state/calls/frames.ts";
 import { type Records, recordsIn } from "../base/records.ts";
 import type { StoredFields } from "../base/fields.ts";
@@ -157,10 +158,24 @@ export class SentMessages {
   /** The first message was refused, and no later one has run. All get new numbers, so the channel closes. */
   hold(channel: Channel, error: ErrorRecord, now: number): void {
     const failures = (channel.hold?.failures ?? 0) + 1;
-    const until = error.hasWritten ? BY_HAND : now + delayAfter(failures, RETRIES);
+    // A message was meant for the object of its time, and must not run in a later one unasked. A row is right in any.
+    const isOutdated = foundNoObject(error) && tableOfRows(channel.waiting[0]!.method) === null;
+    const until = error.hasWritten || isOutdated ? BY_HAND : now + delayAfter(failures, RETRIES);
     channel.hold = { id: channel.waiting[0]!.id, error: withoutFrames(error), failures, until };
     channel.isClosed = true;
     this.#save(channel);
+  }
+
+  /** If a waiting message may pass the hold, those before it leave the channel as refused. Returns them. */
+  letPass(channel: Channel): Refused[] {
+    const { hold, waiting } = channel;
+    const passedBy = hold?.until ? hold.error.passedBy : undefined;
+    const count = passedBy === undefined ? 0 : waiting.findIndex(({ method }) => passedBy.includes(method));
+    if (count <= 0) return [];
+    return this.settle(
+      channel,
+      Array.from({ length: count }, () => hold!.error),
+    );
   }
 
   /** Has the message that holds up the channel, if any, sent again at once. */

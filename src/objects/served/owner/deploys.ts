@@ -1,5 +1,6 @@
 /** Moves an object to a server whose release may answer a task (../../classes/releases/SPEC.md). */
 import { OUTLINE, type Published, SERVES } from "../../../api/objects/published.ts";
+import { LISTS_ENTRY } from "../../../api/objects/lists.ts";
 import { AGAIN, bytesOfText, textOf } from "../../../api/objects/messages.ts";
 import { METHODS_KEY, versionOf } from "../../../api/objects/served.ts";
 import type { Call } from "../../../api/types/call.ts";
@@ -9,6 +10,7 @@ import { InvalidValueError } from "../../../client/errors.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
+import { rowMethod } from "../../classes/listed.ts";
 import { outlineOfMigrations, outlineText } from "../../classes/outline.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import { admit } from "../../classes/releases/admission.ts";
@@ -80,8 +82,9 @@ interface Needs {
   readonly onHarmless: () => void;
 }
 
-interface Server extends Release {
+export interface Server extends Release {
   readonly name: string;
+  readonly lease: number;
   readonly entries: readonly string[];
 }
 
@@ -124,7 +127,7 @@ export class Deploys {
   readonly #keptSince = new WeakMap<MovableObject, Map<string, Millis>>();
   readonly #publisher: Publisher;
   #entries: readonly string[];
-  readonly #survey = sharedRead(() => Promise.all([this.#serversUp(), published(this.#backend)]));
+  readonly #survey = sharedRead(() => Promise.all([this.serversUp(), published(this.#backend)]));
   readonly #callable: ReadonlySet<string>;
   /** By method. They may be costly, so they are not run twice. */
   readonly #asyncSchemas = new Set<string>();
@@ -138,7 +141,11 @@ export class Deploys {
     this.#backend = backend;
     this.#report = report;
     this.#activity = activity;
-    this.#callable = new Set(backend.definition.methods);
+    this.#callable = new Set([
+      ...backend.definition.methods,
+      // So the object of a list moves to a server that has the list, as it would for a new method.
+      ...Array.from(backend.definition.declared?.lists.keys() ?? [], rowMethod),
+    ]);
     const { release } = backend.definition;
     const builds = isNamed(release) ? [buildEntryOf(release)] : [];
     this.#entries = [SERVES + release.id, ...builds, ...entriesOf(backend.definition)];
@@ -176,7 +183,7 @@ export class Deploys {
       names,
       definition,
       time: () => backend.time(),
-      servers: async () => (await this.#serversUp()).map(({ entries }) => entries),
+      servers: async () => (await this.serversUp()).map(({ entries }) => entries),
       objects: () => inventory.existing(""),
       stored: (name) => storedObject(backend, inventory, name),
     });
@@ -187,9 +194,10 @@ export class Deploys {
   /** Publishes the methods of a server that has joined the directory, and removes those of servers that left. */
   async announce(): Promise<void> {
     const { server, definition, directory, caller, secret } = this.#backend;
+    const listing = definition.lists.length === 0 ? [] : [LISTS_ENTRY + definition.listingDigest];
     try {
       await Promise.all([
-        this.#write("hset", [server, JSON.stringify([...definition.methods, ...this.#entries])]),
+        this.#write("hset", [server, JSON.stringify([...this.#callable, ...this.#entries, ...listing])]),
         this.#publisher.publish(),
         // A keyspace that was created anew lacks it.
         secret.share(),
@@ -227,7 +235,7 @@ export class Deploys {
   /** Moves the object to a server with at least this version. False if there is none. */
   async handOn(object: string, version: number): Promise<boolean> {
     return this.#tolerantly(async () => {
-      const able = (await this.#serversUp()).filter((server) => server.version >= version);
+      const able = (await this.serversUp()).filter((server) => server.version >= version);
       if (able.length === 0)
         await setStoredVersion(this.#backend, { version, object }).catch(this.#reportUnlessTransient);
       return this.#move(object, able);
@@ -364,7 +372,7 @@ export class Deploys {
     const running = servers.flatMap(({ entries }) => entries);
     const others = { all, running, now: this.#backend.time() };
     const dropped = droppedInputs(definition, needs, asked, others);
-    const canRun = (server: Omit<Server, "name">, each: Work): boolean => {
+    const canRun = (server: Omit<Server, "name" | "lease">, each: Work): boolean => {
       const release = releaseIn(each.signature);
       return (
         hasMethod(server.entries, each.method) &&
@@ -450,16 +458,16 @@ export class Deploys {
     );
   }
 
-  async #serversUp(): Promise<Server[]> {
+  async serversUp(): Promise<Server[]> {
     const info = this.#backend.directory.ask(directoryCalls.info());
     const [{ servers }, methods] = await Promise.all([info, this.#methodsByServer()]);
-    return servers.flatMap(({ name, status }) => {
+    return servers.flatMap(({ name, lease, status }) => {
       const entries = methods.get(name) ?? [];
       const after = (prefix: string): string | undefined =>
         entries.find((entry) => entry.startsWith(prefix))?.slice(prefix.length);
       const id = after(SERVES) ?? "";
       return status === "up"
-        ? { name, version: versionOf(name), id, build: after(buildEntryOf({ id })), entries }
+        ? { name, lease, version: versionOf(name), id, build: after(buildEntryOf({ id })), entries }
         : [];
     });
   }

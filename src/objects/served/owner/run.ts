@@ -97,6 +97,9 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   readonly name: string;
   readonly host: RunHost;
   readonly cause: string;
+  readonly isNew: boolean;
+  /** It runs a method of `createdBy`. */
+  creates = false;
   /** The same for all its runs, which therefore share their stored time and their random numbers. */
   lineage: string;
   /** `now`, for uses that commit with the call, and so need not repeat. */
@@ -152,6 +155,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   ) {
     this.host = host;
     this.name = host.name;
+    this.isNew = host.loaded?.isBlank ?? false;
     this.tableDraft = host.tables && new TableDraft(host.tables, this);
     const kept = schedule?.timeOf(id);
     this.startedAt = kept ?? now;

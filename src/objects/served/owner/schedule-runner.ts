@@ -4,12 +4,16 @@ import type { Progress } from "../../../api/objects/served.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
-import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
+import { errorOf, type ErrorRecord, foundNoObject, recordOf } from "../../state/errors.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
 import type { Pool } from "../capacity/pool.ts";
 import type { Channel, Message, Refused, Unsent } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
+import { arrivingRow, storeRow } from "../lists/receiving.ts";
+import { rowsOf } from "../lists/rows.ts";
+import { doubtLists, listOfMessage, sendRows } from "../lists/sending.ts";
+import { checkExists } from "./existence.ts";
 import { MAX_TIMERS_MS } from "./order.ts";
 import { Run, type RunHost } from "./run.ts";
 import { type CallTask, event, type ObjectHost, type Task } from "./tasks.ts";
@@ -21,7 +25,7 @@ import { uniqueId } from "../unique-id.ts";
 import { cancelWork, pendingEnding, scheduleMissedEndings, startWork } from "../schedule/endings.ts";
 import { orderOldWork } from "../schedule/old-data/replacing-work.ts";
 import type { Schedule } from "../schedule/schedule.ts";
-import { NOT_REPEATED, WaitingWork, type Why, whyOf, whyOfHalted } from "./waiting-work.ts";
+import { NOT_REPEATED, WaitingWork, type Why, whyOf, whyOfFailure } from "./waiting-work.ts";
 
 const RETRIES: Backoff = { base: 1000, cap: 3_600_000 };
 /** The clock is set again after this long, in case the driver's has drifted from the cluster's. */
@@ -51,6 +55,7 @@ interface Armed {
 
 export class ScheduleRunner implements SendingObject {
   readonly host: ObjectHost;
+  awaitsReceipt = false;
   readonly #activation: ScheduledActivation;
   readonly #object: ScheduledActivation["object"];
   readonly #loaded: LoadedState;
@@ -145,11 +150,17 @@ export class ScheduleRunner implements SendingObject {
     return run;
   }
 
-  /** The method of a timer or a message; null for other tasks. Throws what fails the run. */
-  callOf(task: Task, run: Run): { readonly method: string; readonly args: string } | null {
+  /** The method of a timer or a message; null for other tasks. A row has no `args`. Throws what fails the run. */
+  callOf(task: Task, run: Run): { readonly method: string; readonly args: string | null } | null {
     const { definition } = this.host;
     if (run.delivery !== null) {
       const { method } = run.delivery;
+      const row = arrivingRow(this.host, this.#object.tables, run.delivery);
+      if (row !== null) {
+        if (row.text !== null) checkExists(this.host, this.#loaded, this.name, method);
+        storeRow(run.tableDraft, row);
+        return { method, args: null };
+      }
       definition.checkMethod(method);
       if (!definition.isStream(method)) return run.delivery;
       throw streamAsMessage(method);
@@ -196,6 +207,8 @@ export class ScheduleRunner implements SendingObject {
   /** Adds the schedule's changes to those of a task that ends. */
   save(fields: Fields): void {
     const loaded = this.#loaded;
+    if (this.host.definition.lists.length > 0 || loaded.sentRows !== undefined || this.#hasListingNote)
+      this.#list();
     // The hash of a blank object expires, with all its garbage.
     const hasUpkeep =
       (this.#object.tables?.upkeep.isDue === true && !loaded.isBlank) || loaded.tables?.backlog !== undefined;
@@ -207,6 +220,21 @@ export class ScheduleRunner implements SendingObject {
     if (this.host.time() >= this.#surveyAt) this.#survey();
     schedule.save(fields, this.host.time(), () => this.#newId());
     this.#arm();
+  }
+
+  get #hasListingNote(): boolean {
+    const waiting = this.#schedule?.waiting;
+    return waiting !== undefined && waiting.size > 0 && waiting.get("listing", "") !== undefined;
+  }
+
+  #list(): void {
+    const rows = rowsOf(this.host.definition, this.name, this.#loaded);
+    if (rows instanceof Error) {
+      if (this.waiting.noteListing(rows.message)) this.host.report(rows, this.name);
+      return;
+    }
+    if (this.#hasListingNote) this.#schedule!.waiting.remove(this.#schedule!.waiting.get("listing", "")!);
+    this.awaitsReceipt = sendRows(this, this.#loaded, rows);
   }
 
   /** Takes up what a load has found. */
@@ -280,7 +308,8 @@ export class ScheduleRunner implements SendingObject {
       const delay =
         task.verdict instanceof PausedError ? task.verdict : this.#object.tables?.waits.reasons.get(cause);
       if (delay !== undefined) return answerOf({ kind: "later", code: delay.code, problem: delay.message });
-      if (body.awaitsMethod) this.host.definition.checkMethod(body.method);
+      if (body.awaitsMethod && arrivingRow(this.host, this.#object.tables, body) === null)
+        this.host.definition.checkMethod(body.method);
       if (body.awaitsMethod && task.verdict instanceof KvorumError && task.verdict.code === "incompatible")
         throw task.verdict;
       const run = this.#run(cause, null);
@@ -307,8 +336,16 @@ export class ScheduleRunner implements SendingObject {
 
   send(unsent: Unsent): void {
     const channel = this.#schedule!.sent.add(unsent, this.host.time(), () => this.#newId());
-    if (channel.hold?.until) this.waiting.noteHeld(channel);
-    else this.#dispatch(channel);
+    if (!channel.hold?.until) this.#dispatch(channel);
+    else if (channel.hold.error.passedBy?.includes(unsent.method) && this.#letPass(channel))
+      this.restart(channel);
+    else this.waiting.noteHeld(channel);
+  }
+
+  #letPass(channel: Channel): boolean {
+    const passed = this.#schedule!.sent.letPass(channel);
+    for (const refused of passed) this.onRefused(refused);
+    return passed.length > 0;
   }
 
   /** Begins anew with a channel whose waiting messages have changed. */
@@ -356,6 +393,11 @@ export class ScheduleRunner implements SendingObject {
 
   onRefused({ message, error }: Refused): void {
     const { id: refused, onRefused: method } = message;
+    const list = listOfMessage(message);
+    if (list !== null) {
+      this.#schedule!.sent.discard(refused);
+      return doubtLists(this.#loaded, [list]);
+    }
     if (method === undefined) {
       this.waiting.noteRefused({ message, error });
       return this.#reportRefusal(
@@ -370,10 +412,11 @@ export class ScheduleRunner implements SendingObject {
 
   onHeld(channel: Channel, error: ErrorRecord): void {
     const isKnown = channel.hold?.error.message === error.message && !error.hasWritten;
-    const fate = error.hasWritten
-      ? "is not repeated, since it has written directly. Later"
-      : "is repeated while later";
     this.#schedule!.sent.hold(channel, error, this.host.time());
+    if (this.#letPass(channel)) return;
+    const since = error.hasWritten ? ", since it has written directly" : "";
+    const fate =
+      channel.hold!.until === BY_HAND ? `is not repeated${since}. Later` : "is repeated while later";
     this.waiting.noteHeld(channel);
     if (!isKnown) this.#reportRefusal(channel.waiting[0]!, error, `was refused, and ${fate} ones wait`);
   }
@@ -429,12 +472,14 @@ export class ScheduleRunner implements SendingObject {
     const stored = this.#schedule!.timers.get(rung.name);
     const timer = stored?.id === rung.id ? stored : rung;
     const failures = timer.failures + 1;
-    const retryAt = error.hasWritten ? BY_HAND : this.host.time() + delayAfter(failures, RETRIES);
+    const retryAt =
+      error.hasWritten || foundNoObject(error) ? BY_HAND : this.host.time() + delayAfter(failures, RETRIES);
     const at = Math.min(retryAt, run.timers.repeatsAt);
-    if (at === BY_HAND) this.host.report(new KvorumError("aborted", NOT_REPEATED), this.name, timer.method);
+    if (at === BY_HAND && error.hasWritten)
+      this.host.report(new KvorumError("aborted", NOT_REPEATED), this.name, timer.method);
     const firstAt = run.dueAt ?? timer.firstAt ?? timer.at;
     this.#schedule!.timers.set({ ...timer, id: this.#newId(), at, firstAt, failures });
-    this.waiting.noteTimer(timer, at === BY_HAND ? whyOfHalted(error) : whyOf(error, "failing"));
+    this.waiting.noteTimer(timer, whyOfFailure(error, at));
   }
 
   /** Sets the clock for the next timer, or for an earlier wake, which then has to move on. */

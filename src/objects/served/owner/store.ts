@@ -32,6 +32,8 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { remedyFor } from "../../classes/releases/stored-version.ts";
 import { UNOWNED } from "../caller/targets.ts";
+import { sendRows } from "../lists/sending.ts";
+import type { Unsent } from "../messaging/sent.ts";
 import { returned } from "../network/answers.ts";
 import type { CallTask } from "./tasks.ts";
 import { dueChange, type DueIndex } from "../schedule/due-index.ts";
@@ -191,6 +193,10 @@ export class ObjectStore {
         this.#backend.report(new KvorumError("aborted", problem), this.#name, method);
       }
       loaded.erase(loaded.state, fields);
+      // Its removals from lists leave at the next load, which their wake brings about.
+      const send = (message: Unsent): unknown =>
+        loaded.schedule!.sent.add(message, this.#backend.time(), () => uniqueId(this.#backend.caller.driver));
+      sendRows({ host: this.#backend, name: this.#name, send, restart: () => undefined }, loaded, []);
       loaded.replies.add(deletion, answer, ++loaded.calls, this.#backend.time(), fields);
     }
     await loaded.saving;
@@ -211,6 +217,12 @@ export class ObjectStore {
     // An entry that stayed would load the object again, and so run its constructor.
     if (undeleted !== null) dueIndex.prune(dueChange(this.#name, undeleted, loaded.progress)?.removed ?? []);
     return result;
+  }
+
+  /** All fields but those of tables, for a reader that does not claim the object. */
+  async readStored(first: UsualFields | null): Promise<StoredFields> {
+    const usual = first ?? (await this.#readUsual());
+    return usual.others === 0 ? usual.fields : (await this.#readAll(usual))[1];
   }
 
   /** Writes the rows that a migration has moved into tables. The old state stays until the claim, with `fields`. */

@@ -2,6 +2,7 @@
 import type { Backlog } from "../../../api/objects/tables.ts";
 import { type Cause, OVERDUE_MS, timerText } from "../../../api/objects/waiting.ts";
 import { plural } from "../../../core/text/plural.ts";
+import { tableOfRows } from "../../classes/listed.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
 import type { Backend } from "../base/backend.ts";
@@ -11,7 +12,7 @@ import type { Note } from "../schedule/waiting-list.ts";
 import type { Work } from "../schedule/work-table.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { canPass, nextBacklog } from "../tables/triggers/backlog.ts";
-import { type Timer, timerOfRefused } from "../timers/table.ts";
+import { BY_HAND, type Timer, timerOfRefused } from "../timers/table.ts";
 
 export type Why = Pick<Note, "cause" | "reason">;
 
@@ -24,14 +25,17 @@ export const NOT_REPEATED: string =
   "It has failed after a direct write or call, which a retry would make again, so only `kvorum object retry` repeats it. " +
   "To have it retried by itself, give those an idempotencyKey, use send or writes(db), or wrap them in repeatable().";
 
-/** For a failure after direct writes (../SPEC.md, EF6). */
-export const whyOfHalted = ({ message }: ErrorRecord): Why => ({
-  cause: "refused",
-  reason: `${message} (${NOT_REPEATED})`,
-});
+/** For a timer or a message that is tried again at `retryAt`, which may be only by hand. */
+export function whyOfFailure(error: ErrorRecord, retryAt: number | null): Why {
+  if (retryAt !== BY_HAND) return whyOf(error, "failing");
+  return {
+    cause: "refused",
+    reason: error.hasWritten ? `${error.message} (${NOT_REPEATED})` : error.message,
+  };
+}
 
 const messageText = ({ method, keyspace, object }: Message): string =>
-  `The message ${method}() to ${keyspace}:${object}`;
+  `${tableOfRows(method) === null ? `The message ${method}() to` : `The row for ${tableOfRows(method)} of`} ${keyspace}:${object}`;
 
 const scheduleText = (schedule: NonNullable<Timer["schedule"]>): string =>
   "every" in schedule ? `every ${schedule.every} ms` : `cron "${schedule.cron}"`;
@@ -105,8 +109,15 @@ export class WaitingWork {
   }
 
   noteHeld(channel: Channel): void {
-    const { error } = channel.hold!;
-    this.noteChannel(channel, error.hasWritten ? whyOfHalted(error) : whyOf(error, "failing"));
+    const { error, until } = channel.hold!;
+    this.noteChannel(channel, whyOfFailure(error, until));
+  }
+
+  /** Returns whether the reason is new. */
+  noteListing(reason: string): boolean {
+    const before = this.#schedule.waiting.get("listing", "");
+    this.#note("listing", "", { what: "The listing" }, { cause: "listing", reason });
+    return before?.reason !== this.#schedule.waiting.get("listing", "")!.reason;
   }
 
   noteTrigger({ table, method }: Pick<Backlog, "table" | "method">, why: Why): void {
@@ -165,6 +176,8 @@ export class WaitingWork {
   /** Undefined if there is no such work. */
   #positionOf(kind: Note["kind"], key: string): string | undefined {
     const { timers, sent, work } = this.#schedule;
+    // Its note is removed when it succeeds.
+    if (kind === "listing") return "failed";
     if (kind === "timer") return timers.get(key)?.id;
     if (kind === "work") return work.failed.has(key) ? "failed" : work.all.get(key)?.attempts.toString();
     if (kind === "message") {

@@ -61,6 +61,8 @@ export class LoadedState {
   wasMigrated = false;
   /** As of the last call that ended. Undefined until it has written a row. */
   tables: StoredTables | undefined;
+  /** Undefined for an object that is in no list. */
+  sentRows: Progress["sentRows"];
   /** The rows that its migration has moved out of the state, until they are written. */
   imported: readonly Fields[] = [];
   /** That of its claim. */
@@ -114,6 +116,7 @@ export class LoadedState {
     const progress = stored.size === 0 ? null : progressOf(stored.get(PROGRESS_FIELD)!);
     this.calls = progress?.calls ?? 0;
     this.tables = progress?.tables;
+    this.sentRows = progress?.sentRows;
     this.schedule = Schedule.of(stored, progress);
     this.isBlank = progress?.isKept ?? progress?.isBlank ?? true;
     this.sockets = stored.has(SOCKET_FIELD) ? new StoredSockets(stored) : null;
@@ -175,6 +178,7 @@ export class LoadedState {
       waiting: schedule?.waiting.entry,
       running: schedule?.running,
       tables: this.tables,
+      sentRows: this.sentRows,
     };
   }
 

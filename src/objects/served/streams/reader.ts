@@ -122,8 +122,12 @@ const ITERATION = {
   async next(this: Reply): Promise<unknown> {
     return (await iteratorIn(this)).next();
   },
-  async return(this: Reply, value: unknown): Promise<unknown> {
-    return (await iteratorIn(this)).return(value);
+  /** A stream that has failed to open has nothing to close. V8's `Array.fromAsync` would repeat a rejection for ever. */
+  return(this: Reply, value: unknown): Promise<unknown> {
+    return iteratorIn(this).then(
+      (iterator) => iterator.return(value),
+      () => ({ done: true, value }),
+    );
   },
 };
 

@@ -5,6 +5,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import { GeneratorRun, type Step } from "../../classes/generator-run.ts";
 import { dataGetters } from "../../state/patches/adoption.ts";
 import type { StreamingActivation, StreamingObject } from "./streaming-object.ts";
+import { checkExists } from "../owner/existence.ts";
 import type { Run } from "../owner/run.ts";
 import { type CallTask, stepTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -170,6 +171,8 @@ export class WritingSource implements Source, Writer {
 
   #start(activation: StreamingActivation) {
     const { id, method, args, attempt = 0 } = this.#call;
+    // Its object may have been erased since the stream was opened.
+    checkExists(this.object.host, activation.loaded, this.object.name, method);
     const generators = (activation.generators ??= new Generators(this.object.host));
     const run = activation.scheduleRunner.beginGenerator(id);
     run.attempt = attempt;

@@ -16,6 +16,7 @@ import {
   tooLarge,
 } from "./catalog.ts";
 import { type OnIndexWait, type UnbuiltIndexError, waitOfCall } from "./unbuilt-index.ts";
+import { badRequest } from "./order.ts";
 import { TableReads } from "./reads.ts";
 import type { Revision, Revisions, RowWrite } from "./revisions.ts";
 import { RowObjects } from "./row-objects.ts";
@@ -256,7 +257,20 @@ export class TableDraft {
 
   /** Writes the rows that were changed in place, of one table or of all. Returns whether there were any. */
   catchUp(only?: string): boolean {
-    return this.#objects?.catchUp(only, (name, key, text) => this.#write(name, key, text)) === true;
+    const write = (name: string, key: string, text: string): void => {
+      this.checkNotList(name);
+      this.#write(name, key, text);
+    };
+    return this.#objects?.catchUp(only, write) === true;
+  }
+
+  /** For the writes of a method. */
+  checkNotList(name: string): void {
+    const of = this.tables.declared.get(name)?.of;
+    if (of !== undefined)
+      throw badRequest(
+        `${name} is a list, whose rows only the objects of ${of} change. Change those, or a copy of a row.`,
+      );
   }
 
   /** Brings the indexes of a table up to what this run and the generators have changed in place. */

@@ -104,6 +104,7 @@ export class OpenTable implements Table<unknown> {
 
   #checkWrite(method: string): void {
     if (this.#givesCopies) throw badRequest(`A computed method cannot use ${this.#name}.${method}.`);
+    this.#draft.checkNotList(this.#name);
     this.#draft.run.check(`${this.#name}.${method}`);
   }
 

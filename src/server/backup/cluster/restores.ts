@@ -2,7 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminRequest, AdminResult } from "../../../api/admin.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
-import { ALARMS_KEY } from "../../../api/objects/served.ts";
+import { TOKEN_FIELD } from "../../../api/objects/lists.ts";
+import { ALARMS_KEY, LISTS_KEY } from "../../../api/objects/served.ts";
 import { binaryBytes, binaryString, ByteWriter } from "../../../core/bytes.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/ids.ts";
@@ -17,6 +18,7 @@ import { newHeader, STRING } from "../../../data/engine/records/header.ts";
 import { SPACE as LIBRARIES } from "../../../data/scripts/libraries.ts";
 import { sha1 } from "../../../data/scripts/sha1.ts";
 import { MAX_VACATED_KEYS } from "../../../data/shard/backup/deleted-objects.ts";
+import { selectorOf } from "../../../data/shard/backup/selection.ts";
 import { internalCallOf } from "../../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { ClaimedKeys } from "../../../node/catalog/command-types.ts";
@@ -62,9 +64,12 @@ const FATES = Object.keys(FATE) as (keyof typeof FATE)[];
 
 export class Restores implements RestoreEndpoint {
   readonly #node: KvorumNode;
+  readonly #isExactCopy: boolean;
 
-  constructor(node: KvorumNode) {
+  /** `isExactCopy`: the keys are going to be compared with the backup, and no server will use them. */
+  constructor(node: KvorumNode, { isExactCopy = false } = {}) {
     this.#node = node;
+    this.#isExactCopy = isExactCopy;
   }
 
   async inspect(name: string, prefix: string, regions?: readonly string[]): Promise<Target> {
@@ -230,6 +235,21 @@ export class Restores implements RestoreEndpoint {
   /** A node that lags only refuses the keys a little longer. */
   async open(keys: readonly ClosedKeys[]): Promise<void> {
     await this.#setClosed(keys, false);
+    if (this.#isExactCopy) return;
+    for (const keyspace of new Set(keys.map((each) => each.keyspace))) await this.#doubtLists(keyspace);
+  }
+
+  /** Has servers check the lists of objects, since no row was sent for what has changed in closed keys. */
+  async #doubtLists(keyspace: string): Promise<void> {
+    const found = this.#node.keyspaces().find(({ name }) => name === keyspace);
+    if (found === undefined || isDatabase(keyspace) || !promisesOf(found.replication).ordered) return;
+    const key = keyPrefixOf(keyspace) + LISTS_KEY;
+    const { restoring = [] } = accessOf(this.#node).catalog;
+    // The restore that still has the key closed does this when it ends.
+    if (restoring.some((each) => each.keyspace === keyspace && !each.inUse && selectorOf(each)(key))) return;
+    const call = internalCallOf("hdel", [binaryBytes(key), TOKEN_FIELD]);
+    const reply = await new Promise<Reply>((done) => this.#node.execute(callIn(0, call), { keyspace }, done));
+    if (reply instanceof Failure && reply.code !== "wrong-type") throw errorOf(reply.code, reply.message);
   }
 
   /** Returns the names of the reachable nodes that have not learned of it in time. */

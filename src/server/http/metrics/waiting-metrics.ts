@@ -6,8 +6,8 @@ import type { Access } from "../../security/access.ts";
 import { surveyWaiting } from "../data/objects/waiting-survey.ts";
 import { metricFamily } from "./metric-family.ts";
 
-/** By keyspace. Undefined where nothing waits. A keyspace that could not be read is left out, rather than shown as 0. */
-type Surveyed = ReadonlyMap<string, WaitingSummary | undefined>;
+/** By keyspace. One that could not be read is left out, rather than shown as 0. */
+type Surveyed = ReadonlyMap<string, { readonly work: WaitingSummary | undefined; readonly lists: number }>;
 
 /** One node reports each keyspace, so that sums over the nodes are right. */
 export async function surveyLedKeyspaces(node: KvorumNode): Promise<Surveyed> {
@@ -15,9 +15,21 @@ export async function surveyLedKeyspaces(node: KvorumNode): Promise<Surveyed> {
     .status()
     .replicas.filter(({ group, shard, role }) => group !== 0 && shard === 0 && role === "leader")
     .map(({ keyspace }) => keyspace);
-  const { waitingWork = [], waitingWorkUnknown = [] } = await surveyWaiting(node, new Set(led));
+  const {
+    waitingWork = [],
+    incompleteLists = [],
+    waitingWorkUnknown = [],
+  } = await surveyWaiting(node, new Set(led));
   const known = led.filter((name) => !waitingWorkUnknown.includes(name));
-  return new Map(known.map((name) => [name, waitingWork.find(({ keyspace }) => keyspace === name)]));
+  return new Map(
+    known.map((name) => [
+      name,
+      {
+        work: waitingWork.find(({ keyspace }) => keyspace === name),
+        lists: incompleteLists.find(({ keyspace }) => keyspace === name)?.lists.length ?? 0,
+      },
+    ]),
+  );
 }
 
 /** Registers them, and returns the function that sets them. */
@@ -29,11 +41,16 @@ export function waitingMetrics(registry: Registry): (all: Surveyed, access: Acce
       "The leader of the keyspace's first shard reports it.",
   );
   const age = gauge("oldest_age_seconds", "For how long the oldest such work of served objects has waited.");
+  const incomplete = gauge(
+    "lists",
+    "The lists of the keyspace's served objects that wait to be checked, and may be wrong.",
+  );
   return (all, access) => {
     reset();
-    for (const [keyspace, found] of all) {
+    for (const [keyspace, { work: found, lists }] of all) {
       if (!access.sees(keyspace)) continue;
       count.set({ keyspace }, found?.objects ?? 0);
+      incomplete.set({ keyspace }, lists);
       age.set({ keyspace }, (found?.oldest.ageMilliseconds ?? 0) / 1000);
     }
   };

@@ -196,6 +196,7 @@ export const allowedStatus = fields<NodeStatus>({
   stoppedCopies: count,
   shardAdvice: count,
   waitingWork: count,
+  incompleteLists: count,
   waitingWorkUnknown: count,
   recentCommands: count,
   closedKeys: count,

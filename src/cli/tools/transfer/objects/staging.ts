@@ -14,6 +14,7 @@ import {
   CLAIM_FIELD,
   dueMember,
   KEPT_FIELD,
+  LISTS_KEY,
   type Progress,
   PROGRESS_FIELD,
   SERVED_FORMAT,
@@ -21,6 +22,7 @@ import {
   WAKE_OFFSET,
 } from "../../../../api/objects/served.ts";
 import { stagingKey } from "../../../../api/objects/keys.ts";
+import { TOKEN_FIELD } from "../../../../api/objects/lists.ts";
 import { VISITS_KEY } from "../../../../api/objects/visitors.ts";
 import { BEGINNING } from "../../../../api/types/stream/linked.ts";
 import { MAX_TIMEOUT_MS } from "../../../../client/calls/caller.ts";
@@ -237,10 +239,12 @@ export async function publish(
     link,
     objects.flatMap((object) => wake(object, millisOf(time) + LIFETIME_MS)),
   );
-  const outcomes = await run(
-    link,
-    objects.map((object) => publication(object, termsOf(object, existing))),
-  );
+  const prefixes = new Set(objects.flatMap(({ type, prefix }) => (type === "served" ? prefix : [])));
+  const outcomes = await run(link, [
+    ...objects.map((object) => publication(object, termsOf(object, existing))),
+    // These objects have sent no rows, so servers have to check their lists, also if the import ends here.
+    ...Array.from(prefixes, (prefix) => ["HDEL", prefix + LISTS_KEY, TOKEN_FIELD]),
+  ]);
   const written = objects.filter((_, at) => outcomes[at] === 1);
   await run(link, written.flatMap(owedLeaves));
   const kept = blockedOf(objects, outcomes);

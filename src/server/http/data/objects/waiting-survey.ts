@@ -2,9 +2,11 @@
  * Sums up the waiting work of each keyspace, for the cluster's status and the metrics. Its reads are stale, so they
  * need no quorum and leave groups quiesced.
  */
-import { ALARMS_KEY, wholeKey } from "../../../../api/objects/served.ts";
+import { incompleteLists, type IncompleteLists, type ReadKey } from "../../../../api/objects/lists.ts";
+import { ALARMS_KEY, LISTS_KEY, wholeKey } from "../../../../api/objects/served.ts";
 import type { WaitingSummary } from "../../../../api/objects/waiting.ts";
 import type { NodeStatus } from "../../../../api/status.ts";
+import * as keyCalls from "../../../../api/types/key/calls.ts";
 import { countByScore } from "../../../../api/types/sorted-set/calls.ts";
 import { isDatabase } from "../../../../core/keys/databases.ts";
 import { promisesOf } from "../../../../core/replication/replications.ts";
@@ -14,7 +16,7 @@ import { HttpProblem } from "../../problems.ts";
 import { commandOf, problemOf } from "../calls.ts";
 import type { Keys } from "./summaries.ts";
 import { pageOfPart, partsOfIndex, type Scores } from "./waiting-index.ts";
-import { waitingAmong, type WaitingObject } from "./waiting.ts";
+import { unlessMalformed, waitingAmong, type WaitingObject } from "./waiting.ts";
 
 /** A shard that is stuck must not hold up the status that would tell so. */
 const READ_TIMEOUT_MS = 500;
@@ -62,7 +64,14 @@ export async function summaryOf(keys: Keys, now: number): Promise<Omit<WaitingSu
   };
 }
 
-type WaitingSurvey = Pick<NodeStatus, "waitingWork" | "waitingWorkUnknown">;
+type WaitingSurvey = Pick<NodeStatus, "waitingWork" | "incompleteLists" | "waitingWorkUnknown">;
+
+async function listsOf(node: SurveyedNode, keyspace: string): Promise<IncompleteLists | null> {
+  const read: ReadKey = (name, key, call) => staleKeys(node, name)(key)(call);
+  // An absent key has an odd version, and this read of it does not count among the misses of a cache.
+  if ((await read(keyspace, LISTS_KEY, keyCalls.version())) % 2 === 1) return null;
+  return unlessMalformed(incompleteLists(read, keyspace));
+}
 
 /** Leaves out the keyspaces in which nothing waits. */
 export async function surveyWaiting(node: SurveyedNode, only?: ReadonlySet<string>): Promise<WaitingSurvey> {
@@ -76,9 +85,14 @@ export async function surveyWaiting(node: SurveyedNode, only?: ReadonlySet<strin
   // In its old data, all timers would seem overdue.
   if (node.isCutOff()) return { waitingWork: [], waitingWorkUnknown: keyspaces };
   const unknown: string[] = [];
+  const lists: IncompleteLists[] = [];
   const surveys = keyspaces.map(async (keyspace): Promise<WaitingSummary[]> => {
     try {
-      const summary = await summaryOf(staleKeys(node, keyspace), node.wall());
+      const [summary, found] = await Promise.all([
+        summaryOf(staleKeys(node, keyspace), node.wall()),
+        listsOf(node, keyspace),
+      ]);
+      if (found !== null) lists.push(found);
       return summary === null ? [] : [{ keyspace, ...summary }];
     } catch (error) {
       if (!(error instanceof HttpProblem)) throw error;
@@ -87,5 +101,10 @@ export async function surveyWaiting(node: SurveyedNode, only?: ReadonlySet<strin
     }
   });
   const waitingWork = (await Promise.all(surveys)).flat();
-  return { waitingWork, ...(unknown.length > 0 && { waitingWorkUnknown: unknown.sort() }) };
+  lists.sort((a, b) => (a.keyspace < b.keyspace ? -1 : 1));
+  return {
+    waitingWork,
+    ...(lists.length > 0 && { incompleteLists: lists }),
+    ...(unknown.length > 0 && { waitingWorkUnknown: unknown.sort() }),
+  };
 }

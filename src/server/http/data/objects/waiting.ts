@@ -34,7 +34,7 @@ const OBJECTS_AT_ONCE = 50;
 
 const note = z.object({
   id: z.string().nullable().describe("For a retry or a discard. Null if no server has taken the work up."),
-  kind: z.enum(["timer", "message", "work", "trigger"]),
+  kind: z.enum(["timer", "message", "work", "trigger", "listing"]),
   what: z.string().describe("Such as: The timer expire()"),
   method: z.string().optional(),
   repeats: z.string().optional().describe("The schedule of a repeating timer, which a discard ends."),

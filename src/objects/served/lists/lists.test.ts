@@ -1,0 +1,302 @@
+/** The rules of lists across objects (SPEC.md). */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { bytesOfText } from "../../../api/objects/messages.ts";
+import { MESSAGE_PREFIX, servedKey, servedSummary } from "../../../api/objects/served.ts";
+import { context, type ListEntry, replicated, served, table } from "../../../entries/client.ts";
+import { simulate } from "../../../entries/testing.ts";
+import { RequestSender } from "../caller/requests.ts";
+import { SentMessages } from "../messaging/sent.ts";
+import {
+  build,
+  Charger,
+  type Fleet,
+  fleetOf,
+  keyspaces,
+  listed,
+  LoudCharger,
+  PlainSite,
+  type Row,
+  Site,
+  UNLISTED,
+} from "./fleet.testkit.ts";
+
+const IDLE = { status: "idle" };
+
+function play(story: (fleet: Fleet) => Promise<void>): Promise<void> {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const world = { keyspaces, nodes: 1, seed: 1, faults: [], timeLimit: 900_000 };
+  return simulate(world, async (sim) => story(await fleetOf(sim)));
+}
+
+test("a row follows its object through changes, moves, deletions and a new life", () =>
+  play(async ({ serve, charger, site, lists, sim, errors }) => {
+    await serve();
+    await Promise.all([charger("a").move("north"), charger("b").move("north"), charger("new").beat()]);
+    await lists("north", { a: IDLE, b: IDLE });
+    await charger("a").report("offline");
+    await lists("north", { a: { status: "offline" }, b: IDLE });
+    expect(await site("north").having("offline")).toEqual(["a"]);
+    await charger("a").move("south");
+    await Promise.all([lists("north", { b: IDLE }), lists("south", { a: { status: "offline" } })]);
+    await Promise.all([charger("a").retire(), sim.db.chargers.delete("b")]);
+    await Promise.all([lists("north", {}), lists("south", {})]);
+    await charger("a").move("north");
+    await lists("north", { a: IDLE });
+    expect(errors).toEqual([]);
+  }));
+
+test("a call that leaves its row alone sends nothing, also after its object has slept", () =>
+  play(async ({ serve, charger, lists, sim }) => {
+    await serve();
+    await charger("a").move("north");
+    await lists("north", { a: IDLE });
+    const sends = vi.spyOn(SentMessages.prototype, "add");
+    for (let round = 0; round < 2; round++, await sim.sleep(10_000))
+      await Promise.all([charger("a").beat(), charger("a").report("idle"), charger("a").move("north")]);
+    expect(sends).not.toHaveBeenCalled();
+  }));
+
+test("during an outage of its list one row waits, and the latest follows it", () =>
+  play(async ({ serve, charger, lists, records }) => {
+    const first = await serve(build(), ["chargers"]);
+    await charger("a").move("north");
+    for (let at = 1; at <= 30; at++) await charger("a").report(`status ${at}`);
+    expect(await records("a", MESSAGE_PREFIX)).toHaveLength(1);
+    first.process.kill();
+    await serve();
+    await lists("north", { a: { status: "status 30" } });
+  }));
+
+test("the latest row does not wait for its channel to close", () =>
+  play(async ({ serve, charger, site, sim, lists }) => {
+    await serve();
+    await charger("a").move("north");
+    await lists("north", { a: IDLE });
+    await sim.sleep(1000);
+    await Promise.all(["one", "two"].map((status) => charger("a").report(status)));
+    await sim.sleep(300);
+    expect(await site("north").rows()).toEqual({ a: { status: "two" } });
+  }));
+
+class CountingSite extends Site {
+  override chargers = table<Row>({ of: "chargers", onChange: "_count" });
+  offline = 0;
+
+  _count(_name: string, row?: Row, old?: Row): void {
+    if (row?.status === "bad") throw new Error("a bad status");
+    this.offline += Number(row?.status === "offline") - Number(old?.status === "offline");
+  }
+  total(): number {
+    return this.offline;
+  }
+}
+
+test("a newer row replaces a refused one, which no discard can lose, and triggers see each", () =>
+  play(async ({ serve, charger, site, lists, notes, comesTo, records, sim }) => {
+    await serve(build(Charger, CountingSite));
+    await charger("a").move("north");
+    await charger("a").report("bad");
+    const waits = [{ what: "The row for chargers of sites:north", reason: "a bad status" }];
+    const reasons = async () => (await notes("a")).map(({ what, reason }) => ({ what, reason }));
+    await comesTo(reasons, waits);
+
+    const send = Reflect.get(RequestSender.prototype, "send");
+    vi.spyOn(RequestSender.prototype, "send").mockImplementationOnce(function (
+      this: RequestSender,
+      call,
+      done,
+    ) {
+      send.call(this, { ...call, kind: "discard", method: "", args: bytesOfText("null") }, done);
+    });
+    expect(await charger("a").beat()).toBe(1);
+    expect(await records("a", MESSAGE_PREFIX)).toHaveLength(1);
+    await comesTo(reasons, waits);
+
+    await charger("a").report("offline");
+    await lists("north", { a: { status: "offline" } });
+    await sim.sleep(20_000);
+    expect([await notes("a"), await records("a", MESSAGE_PREFIX)]).toEqual([[], []]);
+    expect(await (site("north") as unknown as CountingSite).total()).toBe(1);
+  }));
+
+const MISTAKES: Record<string, [(charger: Charger) => unknown, string]> = {
+  throws: [() => JSON.parse("{"), "JSON"],
+  writes: [(charger) => charger.beats++, "cannot change the state"],
+  awaits: [() => Promise.resolve(), "cannot await"],
+  "reads the clock": [() => ({ in: "north", row: Date.now() }), "reads a clock"],
+  "reads now": [() => ({ in: "north", row: context().now }), "has no time"],
+  "returns a bare row": [() => IDLE, "has to return { in: name, row }"],
+  "is too large": [() => ({ in: "north", row: "x".repeat(70_000) }), "the limit is 65536"],
+};
+
+class FaultyCharger extends Charger {
+  override _listing(): ListEntry<Row> {
+    return this.status in MISTAKES ? (MISTAKES[this.status]![0](this) as ListEntry<Row>) : super._listing();
+  }
+}
+
+test("a listing that fails lets its call commit, keeps the old row, and is waiting work until it succeeds", () =>
+  play(async ({ serve, charger, site, lists, notes, errors }) => {
+    await serve(build(FaultyCharger));
+    await charger("a").move("north");
+    await lists("north", { a: IDLE });
+    for (const [status, [, reason]] of Object.entries(MISTAKES)) {
+      await Promise.all([charger("a").report(status), charger("a").report(status)]);
+      expect(await charger("a").read()).toEqual({ site: "north", status });
+      expect(await notes("a")).toMatchObject([{ kind: "listing", reason: expect.stringContaining(reason) }]);
+    }
+    expect(errors).toHaveLength(Object.keys(MISTAKES).length);
+    expect(await site("north").rows()).toEqual({ a: IDLE });
+    await charger("a").report("busy");
+    await lists("north", { a: { status: "busy" } });
+    expect(await notes("a")).toEqual([]);
+  }));
+
+test("a deploy that mends a failing listing reaches the objects that sleep", () =>
+  play(async ({ serve, charger, lists, notes, comesTo }) => {
+    const faulty = await serve(build(FaultyCharger));
+    await charger("a").move("north");
+    await charger("a").report("throws");
+    await faulty.drain();
+    await serve();
+    await lists("north", { a: { status: "throws" } });
+    await comesTo(() => notes("a"), []);
+  }));
+
+test("deploys that add and change a listing are reported until the sleeping objects are listed", () =>
+  play(async ({ serve, charger, site, incomplete, complete, sim }) => {
+    const names = Array.from({ length: 300 }, (_, at) => `c${at}`);
+    const plain = await serve(UNLISTED);
+    await Promise.all(names.map((name) => charger(name).move("north")));
+    await charger("c0").report("broken");
+    expect(await incomplete()).toBeNull();
+
+    const first = await serve();
+    expect(await incomplete()).toMatchObject({ lists: ["sites.chargers"] });
+    await sim.sleep(10_000);
+    expect(await incomplete()).toMatchObject({ state: "stuck", reason: expect.stringContaining("deploy") });
+    await plain.drain();
+    await complete();
+    expect(await site("north").rows()).toEqual({
+      ...Object.fromEntries(names.map((name) => [name, IDLE])),
+      c0: { status: "broken" },
+    });
+
+    await first.drain();
+    await serve(build(LoudCharger));
+    expect(await incomplete()).not.toBeNull();
+    await complete();
+    expect(await site("north").rows()).toEqual(
+      Object.fromEntries(names.slice(1).map((name) => [name, { ...IDLE, loud: "IDLE" }])),
+    );
+  }));
+
+let suffix = "";
+
+class SuffixCharger extends Charger {
+  override _listing(): ListEntry<Row> {
+    return { in: this.site, row: { status: this.status + (this.status === "idle" ? suffix : "") } };
+  }
+}
+
+test("a new server finds a change in code that the listing calls, and wakes only the objects that it concerns", () =>
+  play(async ({ serve, charger, lists, complete, readKey, sim }) => {
+    suffix = "";
+    const first = await serve(build(SuffixCharger));
+    await Promise.all([charger("a").move("north"), charger("b").move("north"), charger("b").report("busy")]);
+    await Promise.all([complete(), sim.sleep(10_000)]);
+    const summary = () => readKey("chargers", servedKey("b"), servedSummary());
+    const before = await summary();
+    await first.drain();
+    suffix = "!";
+    await serve(build(SuffixCharger));
+    await lists("north", { a: { status: "idle!" }, b: { status: "busy" } });
+    expect(await summary()).toEqual(before);
+
+    suffix = "?";
+    await sim.sleep(10_000);
+    await sim.db.chargers.relist();
+    expect(await sim.db.sites.get("north").call.having("idle?")).toEqual(["a"]);
+  }));
+
+test("a build without the option removes the rows of what it changes or deletes, and a roll forward mends the rest", () =>
+  play(async ({ serve, charger, lists, sim, complete }) => {
+    await serve({ ...build(), chargers: served<Charger>({ shards: 2 }) }, ["sites"]);
+    const first = await serve(build(), ["chargers"]);
+    await Promise.all(["a", "b", "c"].map((name) => charger(name).move("north")));
+    await lists("north", { a: IDLE, b: IDLE, c: IDLE });
+    await first.drain();
+    const rolledBack = await serve({ ...UNLISTED, sites: served<Site>({ shards: 1 }) }, ["chargers"]);
+    await Promise.all([charger("a").move("south"), sim.db.chargers.delete("b")]);
+    await lists("north", { c: IDLE });
+    await rolledBack.drain();
+    await serve(build(), ["chargers"]);
+    await Promise.all([complete(), lists("south", { a: IDLE })]);
+  }));
+
+test("a list that is deleted gets the rows of its objects again", () =>
+  play(async ({ serve, charger, lists, sim, complete, incomplete }) => {
+    await serve();
+    await charger("a").move("north");
+    await Promise.all([lists("north", { a: IDLE }), complete()]);
+    await sim.db.sites.delete("north");
+    expect(await incomplete()).not.toBeNull();
+    await Promise.all([lists("north", { a: IDLE }), complete()]);
+  }));
+
+test("a list with createdBy takes no row until it is opened, and takes removals without coming back", () =>
+  play(async ({ serve, charger, site, lists, sim, notes, comesTo, records, complete }) => {
+    await serve(build(Charger, Site, { createdBy: ["open"] }));
+    await Promise.all([charger("a").move("north"), charger("b").move("north")]);
+    await comesTo(async () => (await notes("a"))[0]?.reason.includes("does not exist"), true);
+    await expect(sim.db.chargers.relist()).rejects.toThrow("has not reached its list");
+    await charger("a").openSite();
+    await sim.sleep(2000);
+    await lists("north", { a: IDLE, b: IDLE });
+
+    await sim.db.sites.delete("north");
+    await Promise.all([charger("a").retire(), charger("b").retire()]);
+    await comesTo(() => records("a", MESSAGE_PREFIX), []);
+    await complete();
+    await expect(site("north").rows()).rejects.toMatchObject({ code: "no-object" });
+  }));
+
+class MeddlingSite extends Site {
+  remove(): void {
+    // @ts-expect-error: a list has no such method.
+    this.chargers.delete("a");
+  }
+  async edit(): Promise<void> {
+    (await this.chargers.get("a"))!.status = "edited";
+  }
+}
+
+test("neither a method nor a caller can write to a list", () =>
+  play(async ({ serve, charger, site, lists }) => {
+    await serve(build(Charger, MeddlingSite));
+    await charger("a").move("north");
+    await lists("north", { a: IDLE });
+    const north = site("north") as unknown as Record<string, (...args: unknown[]) => Promise<unknown>>;
+    await expect(north["remove"]!()).rejects.toThrow("chargers is a list");
+    await expect(north["edit"]!()).rejects.toThrow("chargers is a list");
+    await expect(north["row:chargers"]!("chargers", "a", null)).rejects.toThrow("has no method");
+    expect(await site("north").rows()).toEqual({ a: IDLE });
+  }));
+
+test("a declaration with only one end of a list is refused", () =>
+  play(async ({ sim }) => {
+    const { chargers, sites } = build();
+    const serving = async (declared: object, name: "chargers" | "sites") =>
+      (await sim.connect({ keyspaces: declared as typeof keyspaces }))[name].serve();
+    await expect(serving({ chargers }, "chargers")).rejects.toThrow("Declare that with served()");
+    await expect(serving({ ...UNLISTED, chargers }, "chargers")).rejects.toThrow('table({ of: "chargers" })');
+    await expect(serving({ ...UNLISTED, sites }, "sites")).rejects.toThrow("nothing fills it");
+    await expect(sim.db.chargers.relist()).rejects.toThrow("has had the option listed");
+    expect(() => served(Charger, { listed: { _listng: "sites.chargers" } })).toThrow("which the class lacks");
+    expect(() => served(Charger, { listed: { _listing: "sites" as never } })).toThrow(
+      "a keyspace and its table",
+    );
+    expect(() => served(Site, { listed: { rows: "sites.chargers" } })).toThrow("cannot await");
+    expect(() => replicated(PlainSite, { listed } as never)).toThrow("for served classes");
+    expect(() => table({ of: "chargers", migrations: { 2: null } })).toThrow("A list has no migrations");
+  }));

@@ -1,0 +1,53 @@
+/** Stores the row of a listed object in the table that is declared for it (SPEC.md, LS7). */
+import { TOKEN_FIELD } from "../../../api/objects/lists.ts";
+import { LISTS_KEY } from "../../../api/objects/served.ts";
+import { Operation, word } from "../../../client/calls/operation.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import { decodeValue } from "../../classes/encoding.ts";
+import { tableOfRows } from "../../classes/listed.ts";
+import type { Delivery } from "../../classes/receiver.ts";
+import { refusal } from "../../state/errors.ts";
+import type { Backend } from "../base/backend.ts";
+import type { TableDraft, Tables } from "../tables/draft.ts";
+import type { RowArguments } from "./sending.ts";
+
+interface ArrivingRow {
+  readonly table: string;
+  readonly key: string;
+  /** Null for a removal. */
+  readonly text: string | null;
+  /** Whether the table is a list of the sender's keyspace. */
+  readonly isList: boolean;
+}
+
+/** Null for any other message. Throws for a row that the class has no list for, but not for its removal. */
+export function arrivingRow(
+  { definition }: Backend,
+  tables: Tables | null,
+  { method, args }: Delivery,
+): ArrivingRow | null {
+  const table = tableOfRows(method);
+  if (table === null) return null;
+  const [keyspace, key, text] = JSON.parse(args) as RowArguments;
+  const isList = tables?.declared.get(table)?.of === keyspace;
+  if (isList || text === null) return { table, key, text, isList };
+  throw refusal(new KvorumError("bad-request", lacksList(definition.name, table, keyspace)));
+}
+
+export const lacksList = (Class: string, table: string, keyspace: string): string =>
+  `${Class} has no list ${table} for the objects of ${keyspace}. Declare it as ${table} = table({ of: "${keyspace}" }).`;
+
+export function storeRow(draft: TableDraft | null, { table, key, text, isList }: ArrivingRow): void {
+  if (!isList) return;
+  if (text === null) draft!.put(table, key, undefined, "delete");
+  else draft!.put(table, key, decodeValue(text, draft!.tables.backend.definition.classes), "set");
+}
+
+/** The write that has to commit with the erasure of these tables: none, unless that removes rows of lists (LS8). */
+export function writesOfErasure({ backend, declared, revisions }: Tables): Operation<unknown>[] {
+  const { tables } = revisions.latest.stored;
+  // A row is counted only once the row that it replaces has been read.
+  const mayHaveRows = (rows: number): boolean => rows > 0 || revisions.latest.ready !== null;
+  if (!tables.some(({ name, rows }) => declared.get(name)?.of !== undefined && mayHaveRows(rows))) return [];
+  return [new Operation("write", "hdel", backend.names.inside(LISTS_KEY), [word(TOKEN_FIELD)], () => null)];
+}
