@@ -9,8 +9,10 @@ class Channel {
   /** For each member, the key of the last message that they have read. */
   members = table<string>({ onChange: "_onMember" });
   messages = table<{ author: string; text: string; answer?: string }>({ by: ["author"] });
-  /** For `allow`, which reads only fields. */
+  /** For `allow` and the listing, which read only fields. */
   admitted = new Set<string>();
+  /** Those who have messages here, also after they have left. */
+  authors = new Set<string>();
   /** The unfinished answers, by the key of their question. A row would be stored whole for each token. */
   drafts: Record<string, string> = {};
 
@@ -24,6 +26,7 @@ class Channel {
     this.members.delete(me());
   }
   post(text: string) {
+    this.authors.add(me());
     return this.messages.add({ author: me(), text });
   }
   ask(text: string) {
@@ -51,13 +54,18 @@ class Channel {
       delete this.drafts[key];
     }
     if (written.length > 0) send(db.channels, name).forget(user);
+    else this.authors.delete(user);
   }
-  /** The trigger: however a member comes or goes, their rights and their list of channels follow. */
-  _onMember(user: string, read?: string, old?: string): void {
-    if (read !== undefined && old !== undefined) return;
-    const { db, name, send } = servedContext<Db>();
+  /** The trigger: however a member comes or goes, their rights follow. */
+  _onMember(user: string, read?: string): void {
     this.admitted[read === undefined ? "delete" : "add"](user);
-    send(db.users, user).listChannel(name, read !== undefined);
+  }
+  /** The listings: Kvorum keeps this channel in the tables of these users. */
+  _forMembers() {
+    return { in: [...this.admitted], row: true };
+  }
+  _forAuthors() {
+    return { in: [...this.authors], row: true };
   }
   /** Background work: all members see the answer grow. If its server dies, it begins again at another. */
   async *_answer(key: string) {
@@ -78,23 +86,22 @@ class Channel {
 }
 
 class User {
-  /** False for those that the user has left, which still have their messages. */
-  channels = new Map<string, boolean>();
+  joined = table<true>({ of: "channels", onChange: "_onChannel" });
+  postedIn = table<true>({ of: "channels", onChange: "_onChannel" });
   /** Stays, since a channel may yet report that the user has joined it. */
   isDeleted = false;
 
-  myChannels() {
-    return this.isDeleted ? null : [...this.channels].flatMap(([name, isMember]) => (isMember ? name : []));
+  async myChannels() {
+    return this.isDeleted ? null : (await this.joined.first(1000)).map(({ key }) => key);
   }
-  listChannel(channel: string, isMember: boolean): void {
-    const { db, name, send } = servedContext<Db>();
-    if (!this.isDeleted) this.channels.set(channel, isMember);
-    else if (isMember) send(db.channels, channel).forget(name);
-  }
-  deleteAccount() {
+  async deleteAccount() {
     this.isDeleted = true;
-    for (const channel of this.channels.keys()) this.listChannel(channel, true);
-    this.channels.clear();
+    for (const list of [this.joined, this.postedIn])
+      for (const { key } of await list.first(Infinity)) this._onChannel(key, true);
+  }
+  _onChannel(channel: string, isListed?: true): void {
+    const { db, name, send } = servedContext<Db>();
+    if (isListed && this.isDeleted) send(db.channels, channel).forget(name);
   }
 }
 
@@ -102,8 +109,9 @@ const me = () => context().caller!.id;
 const [none, text] = [z.tuple([]), z.tuple([z.string().trim().min(1).max(2000)])];
 const schemas = { join: none, leave: none, post: text, ask: text, markRead: z.tuple([z.string().max(12)]) };
 const endings = { _answer: "_onAnswered" };
+const listed = { _forMembers: "users.joined", _forAuthors: "users.postedIn" } as const;
 export const keyspaces = {
-  channels: served(Channel, { replication: "active", shards: 2, schemas, endings }),
+  channels: served(Channel, { replication: "active", shards: 2, schemas, endings, listed }),
   users: served(User, { replication: "active", schemas: { deleteAccount: none } }),
 };
 export type Db = Database<typeof keyspaces>;

@@ -57,6 +57,7 @@ export const KEYWORDS = {
     notified when a key changes`,
   "guides/directories": `sticky session, keep a user on the same node, affinity, game chat room, service discovery
     lookup`,
+  "guides/fleets": `query filter search all objects, secondary index, devices by status, object does not exist, typo creates`,
   "guides/gateway": `authorization permissions, who may call, login, browser access, websocket`,
   "guides/http": `rest api, curl fetch, json, python go java`,
   "guides/locks": `mutex, mutual exclusion, only one process at a time, singleton, critical section`,

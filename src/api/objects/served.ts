@@ -157,8 +157,8 @@ export interface Progress {
   readonly sentRows?: readonly SentRow[] | undefined;
 }
 
-/** The table of a list, and the digest of a row. An array, since each commit writes it. */
-export type SentRow = readonly [keyspace: string, object: string, table: string, digest: string];
+/** The digest of a row, and the objects that have it in this table. An array, since each commit writes it. */
+export type SentRow = readonly [keyspace: string, table: string, digest: string, objects: readonly string[]];
 
 export interface Wake {
   /** Milliseconds since 1970. */

@@ -65,6 +65,7 @@ export interface ClassOptions<T> {
   /**
    * For a served class: `{ _listing: "sites.chargers" }` keeps a row for each object, under its name, in the table
    * `chargers` of an object of `sites`. `_listing()` reads only fields, and returns `{ in: siteName, row }` or nothing.
+   * `in` may also be an array of up to 1,000 names.
    */
   readonly listed?: Readonly<Record<string, `${string}.${string}`>>;
   /** The classes whose instances may be in the state, in arguments and in results. Their keys are stored. */

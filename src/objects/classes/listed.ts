@@ -3,9 +3,9 @@ import { KvorumError } from "../../core/errors.ts";
 import { keyspaceNameOf } from "../../core/text/keyspace-name.ts";
 import { kindOfMethod, type Method } from "../state/values/inspect.ts";
 
-/** What a method of the option `listed` returns. Without a name `in`, the object has no row. */
+/** What a method of the option `listed` returns. `in` names the objects whose lists get the row: one, several or none. */
 export type ListEntry<Row = unknown> =
-  | { readonly in: string | null | undefined; readonly row: Row }
+  | { readonly in: string | readonly string[] | null | undefined; readonly row: Row }
   | null
   | undefined;
 

@@ -62,6 +62,10 @@ export const RUNS = {
       prints: /`batchWrites` \| \d/,
     },
     {
+      command: "lists.mjs --smoke --objects 40 --lists 2 --callers 4 --rounds 1 --seconds 0.05 --port PORT",
+      prints: /A page of 50 rows[^]*leaves its row alone \| \d[^]*Relisting all objects takes/,
+    },
+    {
       command: "tables.mjs --smoke --rows 300 --calls 5 --rounds 1 --port PORT",
       prints:
         /get and change +\d[^]*add a row +\d[^]*wake, [^]*CPU of the nodes[^]*Resharding takes[^]*Erasing takes/,

@@ -45,6 +45,23 @@ test("a row follows its object through changes, moves, deletions and a new life"
     expect(errors).toEqual([]);
   }));
 
+class SharedCharger extends Charger {
+  override _listing(): ListEntry<Row> {
+    return { in: this.site.split(" "), row: { status: this.status } };
+  }
+}
+
+test("an object can be in several lists, and only those hear of it that gain or lose it", () =>
+  play(async ({ serve, charger, lists }) => {
+    await serve(build(SharedCharger));
+    await charger("a").move("north south north");
+    await Promise.all([lists("north", { a: IDLE }), lists("south", { a: IDLE })]);
+    const sends = vi.spyOn(SentMessages.prototype, "add");
+    await charger("a").move("west south");
+    await Promise.all([lists("north", {}), lists("south", { a: IDLE }), lists("west", { a: IDLE })]);
+    expect(sends.mock.calls.map(([{ object }]) => object)).toEqual(["west", "north"]);
+  }));
+
 test("a call that leaves its row alone sends nothing, also after its object has slept", () =>
   play(async ({ serve, charger, lists, sim }) => {
     await serve();
@@ -126,6 +143,14 @@ const MISTAKES: Record<string, [(charger: Charger) => unknown, string]> = {
   "reads the clock": [() => ({ in: "north", row: Date.now() }), "reads a clock"],
   "reads now": [() => ({ in: "north", row: context().now }), "has no time"],
   "returns a bare row": [() => IDLE, "has to return { in: name, row }"],
+  "names too many": [
+    () => ({ in: Array.from({ length: 1001 }, (_, at) => `s${at}`), row: 1 }),
+    "limit is 1000",
+  ],
+  "sends too much": [
+    () => ({ in: Array.from({ length: 100 }, (_, at) => `s${at}`), row: "x".repeat(50_000) }),
+    "over 4 MiB",
+  ],
   "is too large": [() => ({ in: "north", row: "x".repeat(70_000) }), "the limit is 65536"],
 };
 

@@ -16,6 +16,11 @@ import type { LoadedState } from "../storage/loaded-state.ts";
 /** Each call that changes a row sends all of it, in one message. */
 const MAX_ROW_BYTES = 64 * 1024;
 
+/** The messages for all lists of a row commit together. */
+const MAX_SENT_LENGTH = 4 * 2 ** 20;
+/** Each commit of an object writes the names of its lists. */
+const MAX_LISTS = 1000;
+
 /** One table of one object. */
 export interface List {
   readonly keyspace: string;
@@ -23,21 +28,40 @@ export interface List {
   readonly table: string;
 }
 
-export interface Row extends List {
+/** What one method returns. */
+export interface Row {
+  readonly keyspace: string;
+  readonly table: string;
+  readonly objects: readonly string[];
   /** Encoded as an argument is. */
   readonly text: string;
   readonly digest: string;
 }
 
-export const listOf = ([keyspace, object, table]: SentRow): List => ({ keyspace, object, table });
+/** Neither a keyspace's name nor an object's has a NUL. */
+export const idOf = ({ keyspace, object, table }: List): string => `${keyspace}\0${object}\0${table}`;
 
-export const isSameList = (one: List, other: List): boolean =>
-  one.object === other.object && one.table === other.table && one.keyspace === other.keyspace;
+export const unpacked = (sent: readonly SentRow[] = []): Omit<Row, "text">[] =>
+  sent.map(([keyspace, table, digest, objects]) => ({ keyspace, table, digest, objects }));
 
-/** Whether these rows, and no others, are the last that were sent. */
+/** Each list with its row, by the list's id. */
+export function byList<R extends Omit<Row, "text">>(rows: readonly R[]): Map<string, { list: List; row: R }> {
+  const lists = rows.flatMap((row) =>
+    row.objects.map((object) => ({ list: { keyspace: row.keyspace, object, table: row.table }, row })),
+  );
+  return new Map(lists.map((each) => [idOf(each.list), each]));
+}
+
+/** Whether exactly these rows were sent last, in this order. Each task asks, so it allocates nothing. */
 export const areSent = (rows: readonly Row[], sent: readonly SentRow[] = []): boolean =>
   rows.length === sent.length &&
-  rows.every((row) => sent.some((each) => each[3] === row.digest && isSameList(listOf(each), row)));
+  rows.every((row, at) => {
+    const [keyspace, table, digest, objects] = sent[at]!;
+    if (digest !== row.digest || table !== row.table || keyspace !== row.keyspace) return false;
+    return (
+      objects.length === row.objects.length && objects.every((name, place) => name === row.objects[place])
+    );
+  });
 
 const badRequest = (problem: string): KvorumError => new KvorumError("bad-request", problem);
 
@@ -79,11 +103,17 @@ function rowOf(
   if (entry === undefined || entry === null) return null;
   if (typeof entry !== "object" || !("in" in entry) || entry.row === undefined)
     throw badRequest("It has to return { in: name, row }, or undefined for no row.");
-  if ((entry.in ?? "") === "") return null;
+  const names: readonly string[] = Array.isArray(entry.in) ? entry.in : [entry.in];
+  const objects = [...new Set(names)].filter((name) => (name ?? "") !== "").map(checkedName);
+  if (objects.length === 0) return null;
+  if (objects.length > MAX_LISTS)
+    throw badRequest(`It names ${objects.length} objects, and the limit is ${MAX_LISTS}.`);
   const text = encodeValue(entry.row, definition.classes);
   if (3 * text.length > MAX_ROW_BYTES && utf8Length(text) > MAX_ROW_BYTES)
     throw badRequest(`Its row takes ${utf8Length(text)} bytes, and the limit is ${MAX_ROW_BYTES}.`);
-  return { keyspace, object: checkedName(entry.in!), table, text, digest: digestOf(text) };
+  if (text.length * objects.length > MAX_SENT_LENGTH)
+    throw badRequest(`Its row would take over 4 MiB in its ${objects.length} lists together.`);
+  return { keyspace, table, objects, text, digest: digestOf(text) };
 }
 
 class ListingContext {

@@ -1,11 +1,11 @@
 /** Has the lists of an object follow its rows, by messages that commit with its calls (SPEC.md, LS3 to LS6). */
-import type { SentRow } from "../../../api/objects/served.ts";
+import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import { rowMethod, tableOfRows } from "../../classes/listed.ts";
 import type { Backend } from "../base/backend.ts";
 import { findReceiver } from "../messaging/draft.ts";
 import type { Channel, Message, SentMessages, Unsent } from "../messaging/sent.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { areSent, isSameList, type List, listOf, type Row } from "./rows.ts";
+import { areSent, byList, idOf, type List, type Row, unpacked } from "./rows.ts";
 
 /** In the place of a digest: the list may have any row of the object, or none. */
 const UNKNOWN = "";
@@ -27,13 +27,28 @@ export function listOfMessage({ keyspace, object, method }: Message): List | nul
   return table === null ? null : { keyspace, object, table };
 }
 
+/** By the id of each list. */
+type Digests = Map<string, { readonly list: List; readonly digest: string }>;
+
+function digestsOf({ sentRows }: LoadedState): Digests {
+  const entries = [...byList(unpacked(sentRows))];
+  return new Map(entries.map(([id, { list, row }]) => [id, { list, digest: row.digest }]));
+}
+
+function store(loaded: LoadedState, digests: Digests): void {
+  const rows = new Map<string, readonly [string, string, string, string[]]>();
+  for (const { list, digest } of digests.values()) {
+    const { keyspace, table, object } = list;
+    getOrInsert(rows, `${keyspace} ${digest} ${table}`, () => [keyspace, table, digest, []])[3].push(object);
+  }
+  loaded.sentRows = rows.size === 0 ? undefined : [...rows.values()];
+}
+
 /** The next `sendRows` tells each of these lists anew which row it is to have, if any. */
 export function doubtLists(loaded: LoadedState, lists: readonly List[]): void {
-  for (const list of lists)
-    loaded.sentRows = [
-      ...(loaded.sentRows ?? []).filter((each) => !isSameList(listOf(each), list)),
-      [list.keyspace, list.object, list.table, UNKNOWN],
-    ];
+  const digests = digestsOf(loaded);
+  for (const list of lists) digests.set(idOf(list), { list, digest: UNKNOWN });
+  store(loaded, digests);
 }
 
 /** Sends the rows that have changed, and removes those that are gone. Returns whether any waits for a receipt. */
@@ -41,26 +56,25 @@ export function sendRows(sender: RowSender, loaded: LoadedState, rows: readonly 
   if (areSent(rows, loaded.sentRows)) return false;
   const { caller, names } = sender.host;
   const { sent } = loaded.needSchedule();
-  const before = loaded.sentRows ?? [];
-  const left = before.map(listOf).filter((list) => !rows.some((row) => isSameList(row, list)));
-  const after: SentRow[] = [];
+  const [before, wanted] = [digestsOf(loaded), byList(rows)];
+  const after: Digests = new Map();
   let isBehind = false;
-  for (const list of [...left, ...rows]) {
+  for (const id of new Set([...wanted.keys(), ...before.keys()])) {
+    const [row, last] = [wanted.get(id)?.row, before.get(id)];
+    const { list } = wanted.get(id) ?? last!;
     const { keyspace, object, table } = list;
-    const row = rows.find((each) => each === list);
-    const last = before.find((each) => isSameList(listOf(each), list));
     // A build that has never known the list may lack its keyspace.
-    const isDue = row?.digest !== last?.[3] && findReceiver(caller.handles, keyspace) !== undefined;
+    const isDue = row?.digest !== last?.digest && findReceiver(caller.handles, keyspace) !== undefined;
     if (isDue && dropEarlier(sender, sent, list)) {
       const args = JSON.stringify([names.keyspace, sender.name, row?.text ?? null] satisfies RowArguments);
       sender.send({ keyspace, object, method: rowMethod(table), args, onRefused: undefined });
-      if (row !== undefined) after.push([keyspace, object, table, row.digest]);
+      if (row !== undefined) after.set(id, { list, digest: row.digest });
     } else {
       isBehind ||= isDue;
-      if (last !== undefined) after.push(last);
+      if (last !== undefined) after.set(id, last);
     }
   }
-  loaded.sentRows = after.length === 0 ? undefined : after;
+  store(loaded, after);
   return isBehind;
 }
 
@@ -68,7 +82,7 @@ export function sendRows(sender: RowSender, loaded: LoadedState, rows: readonly 
 function dropEarlier(sender: RowSender, sent: SentMessages, list: List): boolean {
   const method = rowMethod(list.table);
   for (const { message } of sent.refused.values())
-    if (message.method === method && isSameList(listOfMessage(message)!, list)) sent.discard(message.id);
+    if (message.method === method && idOf(listOfMessage(message)!) === idOf(list)) sent.discard(message.id);
   const earlier = sent.channelTo(list)?.waiting.find((message) => message.method === method);
   if (earlier === undefined) return true;
   if (sent.refusalOf(earlier.id) === undefined) return false;

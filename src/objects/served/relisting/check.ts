@@ -14,7 +14,7 @@ import type { DeclaredList } from "../../classes/listed.ts";
 import { retrying } from "../../classes/owned-set.ts";
 import { recordOf } from "../../state/errors.ts";
 import { Inventory } from "../caller/inventory.ts";
-import { areSent, isSameList, type List, listOf, type Row, rowsOf } from "../lists/rows.ts";
+import { areSent, byList, idOf, type List, type Row, rowsOf, unpacked } from "../lists/rows.ts";
 import { listOfMessage } from "../lists/sending.ts";
 import { findReceiver } from "../messaging/draft.ts";
 import { ObjectStore, type StoreBackend } from "../owner/store.ts";
@@ -42,14 +42,13 @@ interface Suspect {
 }
 
 interface Inspected extends Suspect {
-  readonly rows: readonly Row[];
+  /** By the ids of their lists. */
+  readonly rows: ReadonlyMap<string, { readonly row: Row }>;
   /** Its own record of the rows, or its note on a failed listing, is out of date. */
   readonly isStale: boolean;
   /** When the oldest row was sent that has yet to arrive. */
   readonly waitsSince: number;
 }
-
-const idOf = ({ keyspace, object, table }: List): string => `${keyspace} ${table} ${object}`;
 
 export class ListCheck {
   /** The first reason why the lists may still be wrong. */
@@ -106,8 +105,8 @@ export class ListCheck {
     const areKnown = await Promise.all(
       rows.map(async ({ name, lists: [list] }) => {
         const { usual } = await readFirst(this.#host, name);
-        const { sentRows = [] } = progressIn(usual?.fields.get(PROGRESS_FIELD)) ?? {};
-        return sentRows.some((each) => isSameList(listOf(each), list!));
+        const { sentRows } = progressIn(usual?.fields.get(PROGRESS_FIELD)) ?? {};
+        return byList(unpacked(sentRows)).has(idOf(list!));
       }),
     );
     return rows.filter((_, at) => !areKnown[at]);
@@ -144,7 +143,7 @@ export class ListCheck {
       Array.from(members.values(), async ({ list, objects: listed }) => {
         const found = await this.#storedRows(list, listed);
         for (const [at, object] of listed.entries())
-          if (found[at] !== object.rows.find((row) => isSameList(row, list))?.text) wrong.add(object);
+          if (found[at] !== object.rows.get(idOf(list))?.row.text) wrong.add(object);
       }),
     );
     return [...wrong];
@@ -170,15 +169,17 @@ export class ListCheck {
     const isNoted = loaded.schedule?.waiting.get("listing", "") !== undefined;
     const rows = rowsOf(host.definition, name, loaded);
     if (rows instanceof Error)
-      return isNoted ? null : { name, lists: [], rows: [], isStale: true, waitsSince: Infinity };
-    const known = (loaded.sentRows ?? []).map(listOf);
-    const all = new Map([...others, ...known, ...rows].map((list) => [idOf(list), list]));
-    const lists = Array.from(all.values(), ({ keyspace, object, table }) => ({ keyspace, object, table }));
+      return isNoted ? null : { name, lists: [], rows: new Map(), isStale: true, waitsSince: Infinity };
+    const all = byList([...unpacked(loaded.sentRows), ...rows]);
+    const lists = [
+      ...Array.from(all.values(), ({ list }) => list),
+      ...others.filter((list) => !all.has(idOf(list))),
+    ];
     const waiting = [...(loaded.schedule?.sent.all.values() ?? [])].filter(listOfMessage);
     return {
       name,
       lists: lists.filter(({ keyspace }) => findReceiver(host.caller.handles, keyspace)),
-      rows,
+      rows: byList(rows),
       isStale: isNoted || !areSent(rows, loaded.sentRows),
       waitsSince: Math.min(...waiting.map(({ sentAt }) => sentAt)),
     };
