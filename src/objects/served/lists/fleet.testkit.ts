@@ -103,7 +103,8 @@ export async function fleetOf(sim: Simulation<typeof keyspaces>) {
       const options = { idle: 2000, onError: (error: unknown) => void errors.push((error as Error).message) };
       const server = sim.spawn(
         `server ${++servers}`,
-        (db) => Promise.all(names.map((name) => (db as typeof sim.db)[name as "sites"].serve(options))),
+        (db) =>
+          Promise.all(names.map((name) => (db as unknown as typeof sim.db)[name as "sites"].serve(options))),
         { keyspaces: declared },
       );
       const running = await server.ready();

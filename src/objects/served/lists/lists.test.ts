@@ -182,6 +182,7 @@ test("a deploy that mends a failing listing reaches the objects that sleep", () 
     const faulty = await serve(build(FaultyCharger));
     await charger("a").move("north");
     await charger("a").report("throws");
+    expect(await notes("a")).toHaveLength(1);
     await faulty.drain();
     await serve();
     await lists("north", { a: { status: "throws" } });
@@ -245,7 +246,7 @@ test("a new server finds a change in code that the listing calls, and wakes only
   }));
 
 test("a build without the option removes the rows of what it changes or deletes, and a roll forward mends the rest", () =>
-  play(async ({ serve, charger, lists, sim, complete }) => {
+  play(async ({ serve, charger, site, lists, sim, complete }) => {
     await serve({ ...build(), chargers: served<Charger>({ shards: 2 }) }, ["sites"]);
     const first = await serve(build(), ["chargers"]);
     await Promise.all(["a", "b", "c"].map((name) => charger(name).move("north")));
@@ -256,7 +257,8 @@ test("a build without the option removes the rows of what it changes or deletes,
     await lists("north", { c: IDLE });
     await rolledBack.drain();
     await serve(build(), ["chargers"]);
-    await Promise.all([complete(), lists("south", { a: IDLE })]);
+    await complete();
+    expect([await site("north").rows(), await site("south").rows()]).toEqual([{ c: IDLE }, { a: IDLE }]);
   }));
 
 test("a list that is deleted gets the rows of its objects again", () =>

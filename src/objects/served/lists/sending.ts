@@ -1,5 +1,4 @@
 /** Has the lists of an object follow its rows, by messages that commit with its calls (SPEC.md, LS3 to LS6). */
-import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import { rowMethod, tableOfRows } from "../../classes/listed.ts";
 import type { Backend } from "../base/backend.ts";
 import { findReceiver } from "../messaging/draft.ts";
@@ -39,7 +38,9 @@ function store(loaded: LoadedState, digests: Digests): void {
   const rows = new Map<string, readonly [string, string, string, string[]]>();
   for (const { list, digest } of digests.values()) {
     const { keyspace, table, object } = list;
-    getOrInsert(rows, `${keyspace} ${digest} ${table}`, () => [keyspace, table, digest, []])[3].push(object);
+    const id = `${keyspace} ${digest} ${table}`;
+    if (!rows.has(id)) rows.set(id, [keyspace, table, digest, []]);
+    rows.get(id)![3].push(object);
   }
   loaded.sentRows = rows.size === 0 ? undefined : [...rows.values()];
 }

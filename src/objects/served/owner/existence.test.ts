@@ -54,6 +54,10 @@ const keyspaces = {
     schemas: { open: cents, add: cents },
   }),
 };
+/** The compiler's `lib` lacks it. It calls `return` after a failure, and again for as long as that rejects. */
+const { fromAsync } = Array as unknown as {
+  fromAsync(this: void, items: AsyncIterable<number>): Promise<number[]>;
+};
 const ABSENT = { code: "no-object", definite: true };
 
 async function sceneOf(sim: Simulation<typeof keyspaces>) {
@@ -94,7 +98,7 @@ test("calls, reads and streams of an absent object fail and create nothing, and 
     await expect(wallet("w").balance()).rejects.toThrow(
       '"w" of "wallets" does not exist. Only open() creates it.',
     );
-    await expect(Array.fromAsync(wallet("w").drip())).rejects.toMatchObject({ code: "no-object" });
+    await expect(fromAsync(wallet("w").drip())).rejects.toMatchObject({ code: "no-object" });
     await expect(wallet("w").open(-1)).rejects.toThrow("no debts");
     expect([await wallets.exists("w"), await wallets.delete("w")]).toEqual([false, false]);
     await wallet("w").open(0);
@@ -116,7 +120,7 @@ test("a deleted object stays deleted: by a call, a timer, an opened stream or a 
     await expect(wallet("w").close(1000)).rejects.toThrow("would bring the object back");
     expect(await wallet("w").balance()).toEqual({ cents: 10 });
     const [stream] = [wallet("w").drip(), await wallet("w").payAndClose("nobody")];
-    await Array.fromAsync(stream).catch(() => undefined);
+    await expect(fromAsync(stream)).rejects.toMatchObject({ code: "no-object" });
     await sim.sleep(5000);
     await expect(wallet("w").add(1)).rejects.toMatchObject(ABSENT);
     expect([await wallets.exists("w"), await wallets.exists("nobody")]).toEqual([false, false]);
