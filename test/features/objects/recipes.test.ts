@@ -107,16 +107,19 @@ test.each([
     const serve = (name: string) => spawn(name, (own) => own.devices.serve({ onError: () => {} }));
     const first = serve("first");
     await first.ready();
-    let [isUp, second] = [true, 0];
+    let [isUp, isFlakyBack, second] = [true, false, 0];
     /** Six devices each beat every 30 s, one after the other. A heartbeat during the outage is lost. */
     async function live(ms: number): Promise<void> {
       for (const end = Date.now() + ms; Date.now() < end; second += 5) {
         if (isUp) await db.devices.get(`${second % 30}`).call.heartbeat();
+        if (isUp && isFlakyBack) await db.devices.get("flaky").call.heartbeat();
         await sleep(5000);
       }
     }
-    await db.devices.get("dead").call.heartbeat();
-    await live(30_000);
+    // Two more miss their first check. One comes back in time, but the outage or the restore loses its heartbeats.
+    for (const name of ["dead", "flaky"]) await db.devices.get(name).call.heartbeat();
+    await live(45_000);
+    isFlakyBack = true;
     if (outageMs === 0) {
       const restore = await backUp();
       await live(120_000);
