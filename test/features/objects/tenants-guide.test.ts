@@ -5,7 +5,15 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
-import { connect, type Database, queue, served, servedContext, table } from "../../../src/entries/client.ts";
+import {
+  connect,
+  context,
+  type Database,
+  queue,
+  served,
+  servedContext,
+  table,
+} from "../../../src/entries/client.ts";
 import { gateway } from "../../../src/entries/gateway.ts";
 import { TestCluster } from "../../cluster/cluster.testkit.ts";
 import { simulateTakeovers, TURNS } from "./takeovers.testkit.ts";
@@ -16,7 +24,7 @@ const blocksOf = (language: string): string[] =>
   [...GUIDE.matchAll(new RegExp(`^\`{3}${language}\\n([^]*?)^\`{3}`, "gm"))].map(([, block]) => block!);
 
 test("every code block of the guide is in this file", () => {
-  expect(blocksOf("ts")).toHaveLength(5);
+  expect(blocksOf("ts")).toHaveLength(4);
   for (const block of blocksOf("ts")) expect(read(import.meta.url)).toContain(block);
 });
 
@@ -48,7 +56,7 @@ class Ticket {
   open(subject: string, requester: string): string {
     Object.assign(this, { subject, requester });
     this.comments.add({ author: requester, text: "Help!" });
-    servedContext().timers.set("publish", { every: 3_600_000 });
+    servedContext().timers.set("remind", { every: 3_600_000 });
     return requester;
   }
 
@@ -56,9 +64,10 @@ class Ticket {
     return this.subject;
   }
 
-  publish(): void {
-    const { db, name, send } = servedContext<Db>();
-    send(db.inboxes, `${name.split("/")[0]}/main`).put(name, this.subject);
+  remind(): void {}
+
+  _listing() {
+    return { in: `${context().name.split("/")[0]}/main`, row: this.subject };
   }
 
   async forget(person: string): Promise<void> {
@@ -69,31 +78,24 @@ class Ticket {
 }
 
 class Inbox {
-  subjects = table<string>();
+  subjects = table<string>({ of: "tickets" });
 
-  put(ticket: string, subject: string): void {
-    this.subjects.set(ticket, subject);
-  }
-  get(ticket: string): Promise<string | undefined> {
-    return this.subjects.get(ticket);
-  }
   count(): Promise<number> {
     return this.subjects.count();
   }
 }
 
 const keyspaces = {
-  tickets: served(Ticket, { shards: 1, schemas: { open: z.tuple([z.string(), z.string()]) } }),
+  tickets: served(Ticket, {
+    shards: 1,
+    listed: { _listing: "inboxes.subjects" },
+    schemas: { open: z.tuple([z.string(), z.string()]) },
+  }),
   inboxes: served(Inbox, { shards: 1 }),
   teams: served(Team, { shards: 1, readOnly: ["has"] }),
   mail: queue<string>({ shards: 1 }),
 };
 type Db = Database<typeof keyspaces>;
-
-async function backfill(db: Db, tenant: string) {
-  for await (const name of db.tickets.list({ prefix: `${tenant}/` }))
-    await db.tickets.get(name).call.publish();
-}
 
 const [ERASED, KEPT] = ["zofia.quix@erased.example", "bjorn.wemp@kept.example"];
 
@@ -117,7 +119,7 @@ async function startCluster() {
   };
 }
 
-test("a tenant is backfilled, removed and restored, and an erased person's bytes stay out of a new cluster", async () => {
+test("a tenant is listed, removed and restored, and an erased person's bytes stay out of a new cluster", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-tenants-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const [old, fresh] = await Promise.all([startCluster(), startCluster()]);
@@ -148,13 +150,15 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
   await db.teams.get("acme/main").call.add("ada");
   await db.mail.enqueue("Welcome aboard");
 
-  await backfill(db, "acme");
   await expect.poll(() => db.inboxes.get("acme/main").call.count()).toBe(2);
   expect(await shell(listing!)).toMatch(/inboxes:acme\/main[^]*tickets:acme\/2/);
 
   await shell("kvorum backup backups");
   await shell(`${removing!.trim()} --yes --wait 1s`);
-  expect((await shell("kvorum object ls")).match(/\w+:acme\S*/g)).toEqual(["tickets:acme2/1"]);
+  expect((await shell("kvorum object ls")).match(/\w+:acme\S*/g)).toEqual([
+    "inboxes:acme2/main",
+    "tickets:acme2/1",
+  ]);
   const [dryRun, restore] = restoring!.replaceAll(/ --at \S+/g, "").split("\n");
   expect(await shell(dryRun!)).toMatch(/add\(\) will repeat the keys .* in the tables tickets.comments$/m);
   await shell(restore!);
@@ -169,15 +173,15 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
     true,
   ]);
 
-  // One message is undelivered during the move.
+  // One row is undelivered during the move.
   await servers[1].drain();
-  await backfill(db, "acme2");
+  await db.tickets.get("acme2/2").call.open("Window", KEPT);
   await Promise.all([servers[0].drain(), servers[2].drain()]);
   await shell(moving!);
   await fresh.serve();
-  await expect.poll(() => fresh.db.inboxes.get("acme2/main").call.count()).toBe(1);
+  await expect.poll(() => fresh.db.inboxes.get("acme2/main").call.count()).toBe(2);
   expect(await fresh.db.inboxes.get("acme/main").call.count()).toBe(2);
-  expect(await shell("kvorum object show tickets:acme/1 --url $NEW")).toMatch(/Printer[^]*publish\(\)/);
+  expect(await shell("kvorum object show tickets:acme/1 --url $NEW")).toMatch(/Printer[^]*remind\(\)/);
   expect([ERASED, KEPT, "Welcome aboard"].map(fresh.hasOnDisk)).toEqual([false, true, true]);
 
   // This is why the guide does not move objects by a backup.
@@ -186,18 +190,6 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
   );
   expect(fresh.hasOnDisk(ERASED)).toBe(true);
 });
-
-test("a backfill never overwrites a newer subject", () =>
-  simulateTakeovers(keyspaces, async ({ db, inTakeovers, sleep }) => {
-    await inTakeovers(async (own, caller, turn) => {
-      if (caller === "bob") return backfill(own, "acme");
-      const { call } = own.tickets.get(`acme/${turn % 3}`);
-      await Promise.all([call.open(`${turn}`, caller), call.publish()]);
-    });
-    await sleep(15_000);
-    for (let turn = TURNS - 3; turn < TURNS; turn++)
-      expect(await db.inboxes.get("acme/main").call.get(`acme/${turn % 3}`)).toBe(`${turn}`);
-  }));
 
 test("removed members lose their open pages at every gateway, and the others keep theirs", () =>
   simulateTakeovers(keyspaces, async ({ db, spawn, visit, inTakeovers, sleep, until }) => {
