@@ -183,7 +183,15 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
 };
 
 /** These have no program of their own: they continue that of served-classes.md or gateway.md. */
-const CONTINUATIONS = ["payments", "presence", "second-deploy", "streams", "tenants", "timers-and-messages"];
+const CONTINUATIONS = [
+  "fleets",
+  "payments",
+  "presence",
+  "second-deploy",
+  "streams",
+  "tenants",
+  "timers-and-messages",
+];
 
 test("every guide has a program here, or continues another one", () => {
   const guides = [...Object.keys(PROGRAMS), ...CONTINUATIONS].filter((guide) => !guide.includes("."));

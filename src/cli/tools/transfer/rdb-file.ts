@@ -261,7 +261,7 @@ export function rdbFile(path: string, name: string, chosen: number, note: (text:
         const isValkey = version === VALKEY_VERSION;
         if (!(isValkey || (version >= OLDEST_VERSION && version <= NEWEST_VERSION)))
           throw new CliError(
-            `${name} has RDB version ${version}; Kvorum reads ${OLDEST_VERSION} to ${NEWEST_VERSION} (Redis 4.0 to 8.8) and ${VALKEY_VERSION} (Valkey 9)`,
+            `${name} has RDB version ${version}; Kvorum reads ${OLDEST_VERSION} to ${NEWEST_VERSION} (Redis 4.0 to 8.8) and ${VALKEY_VERSION} (Valkey 9.0 and 9.1)`,
             "Start a Redis on the file, and import from that: kvorum import redis://host:port",
           );
         yield* body(input, isValkey);
