@@ -22,8 +22,17 @@ export function sidebarOf(site) {
     listed.add(path);
     const text = titleOf(site.get(path)).replace(/^(API|HTTP|Commands): /, "");
     const folder = path.replace(/(\/README)?\.md$/, "/");
-    // The chapters of the course stand in the order in which its first page names them.
-    const named = path === "course/README.md" ? pagesIn(site.get(path), folder) : [];
+    // The chapters of the course stand in the order of the numbered list on its first page.
+    const named =
+      path === "course/README.md"
+        ? pagesIn(
+            site
+              .get(path)
+              .match(/^\d+\. \[.+?\)/gm)
+              .join("\n"),
+            folder,
+          )
+        : [];
     const items = [...new Set([...named, ...site.keys()])]
       .filter((other) => other.startsWith(folder) && other.endsWith(".md") && other !== path)
       .map(itemOf);
