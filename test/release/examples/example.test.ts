@@ -109,7 +109,7 @@ test.skipIf(lacks("chromium"))(
   },
 );
 
-test.skipIf(lacksPostgres())(
+test.skipIf(lacksPostgres() || lacks("chromium"))(
   "the shop's books balance after every kind of kill, and show a double charge",
   async () => {
     const postgres = await Postgres.create();
@@ -140,6 +140,22 @@ test.skipIf(lacksPostgres())(
 
       await sql.query(`INSERT INTO ${(await schemas())[0]!.nspname}.ledger VALUES (1, 120)`);
       await expect.poll(async () => (await books()).verdict).toBe("wrong");
+
+      // A double click is one order, and so is an order that is repeated after its answer was lost.
+      const browser = await launchChromium();
+      onTestFinished(() => browser.close());
+      const page = await browser.newPage();
+      page.setDefaultTimeout(WAIT_LIMIT_MS);
+      await page.goto(address()!);
+      await page.getByText("The books do not balance").waitFor();
+      await page.route("**/api/orders", (route) => route.fetch().then(() => route.abort()), { times: 1 });
+      const button = page.getByRole("button", { name: "Order", exact: true });
+      await button.click();
+      await page.getByText("The order was not confirmed").waitFor();
+      let sent = 0;
+      page.on("request", (request) => void (request.method() === "POST" && sent++));
+      await Promise.all([page.waitForResponse("**/api/orders"), button.dblclick()]);
+      expect([sent, (await books()).orders.length]).toEqual([1, 5]);
     } finally {
       run.child.kill("SIGTERM");
       await until(async () => run.code !== undefined, "the shop to end");
