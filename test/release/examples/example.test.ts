@@ -255,20 +255,23 @@ test.skipIf(lacks("chromium"))("the card game hides hands, and keeps a move thro
   await ada.getByRole("button", { name: "😎" }).click();
   await bob.locator(".east .reaction").waitFor();
   await bob.locator(".east").getByRole("timer").waitFor();
-  const hand = await handOf(ada);
-  await ada.reload();
-  await expect.poll(() => handOf(ada)).toEqual(hand);
 
   // The move waits in the tab until a server and a majority of nodes are back.
+  await ada.getByRole("button", { name: "Draw", disabled: false }).waitFor();
   await ada.getByRole("button", { name: "Kill everything" }).click();
   await ada.getByText("Reconnecting…").waitFor();
+  // Six, unless a slow machine has let her first turn run out.
+  const cards = (await handOf(ada)).length + 1;
   await ada.getByRole("button", { name: "Draw" }).click();
   await ada.getByText("Your move is waiting").waitFor();
-  await bob.locator(".east").getByLabel("Cards: 6").waitFor();
-  await expect.poll(() => handOf(ada)).toHaveLength(6);
+  await bob.locator(".east").getByLabel(`Cards: ${cards}`).waitFor();
+  await expect.poll(() => handOf(ada)).toHaveLength(cards);
   expect((await handOf(ada)).filter((card) => received.includes(card))).toEqual([]);
   expect((await handOf(bob)).filter((card) => !received.includes(card))).toEqual([]);
 
+  const hand = await handOf(ada);
+  await ada.reload();
+  await expect.poll(() => handOf(ada)).toEqual(hand);
   await bob.getByRole("button", { name: "Draw" }).click();
   await ada.locator(".news", { hasText: /^Gossip/ }).waitFor();
   expect(faults.flat()).toEqual([]);

@@ -178,7 +178,8 @@ describe.each<Replication>(["raft", "gossip"])(
         await until(async () => (await users(number)) === 4, `all likes at front end ${number}`);
     });
 
-    test.skipIf(replication !== "raft" || lacks("chromium"))(
+    if (replication === "gossip") return;
+    test.skipIf(lacks("chromium"))(
       "a cut-off page shows no counts, and its clicks wait in their order",
       async () => {
         const browser = await launchChromium();
