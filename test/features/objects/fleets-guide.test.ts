@@ -94,7 +94,7 @@ test("after a deletion without servers, the doctor, the console and a metric tel
     (await fetch(`http://127.0.0.1:${node.ports.http}/v1/cluster/problems`)).text();
   const offline = async () => (await db.sites.get("north").call.offline()).map(({ key }) => key);
 
-  await db.sites.serve();
+  const sites = await db.sites.serve();
   const server = await db.chargers.serve();
   for (const { call } of ["acme/1", "other/1"].map((name) => db.chargers.get(name)))
     await Promise.all([call.install("north"), call.report("offline")]);
@@ -108,7 +108,11 @@ test("after a deletion without servers, the doctor, the console and a metric tel
   expect(await kvorum("doctor")).toMatch(/sites\.chargers may be incomplete[^]*No\s+server\s+of\s+chargers/);
   await expect.poll(problems).toContain("list-incomplete");
   expect(await node.metric('waiting_lists{keyspace="chargers"}')).toBe(1);
-  await db.chargers.serve();
+  const next = await db.chargers.serve();
   await expect.poll(problems).not.toContain("list-incomplete");
   expect(await offline()).toEqual(["other/1"]);
+
+  await Promise.all([next.drain(), sites.drain()]);
+  await kvorum("keyspace", "drop", "sites", "--yes");
+  await expect.poll(problems).toContain("list-incomplete");
 });

@@ -2,7 +2,14 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { bytesOfText } from "../../../api/objects/messages.ts";
 import { MESSAGE_PREFIX, servedKey, servedSummary } from "../../../api/objects/served.ts";
-import { context, type ListEntry, replicated, served, table } from "../../../entries/client.ts";
+import {
+  context,
+  type ListEntry,
+  replicated,
+  served,
+  servedContext,
+  table,
+} from "../../../entries/client.ts";
 import { simulate } from "../../../entries/testing.ts";
 import { RequestSender } from "../caller/requests.ts";
 import { SentMessages } from "../messaging/sent.ts";
@@ -215,6 +222,27 @@ test("deploys that add and change a listing are reported until the sleeping obje
     expect(await site("north").rows()).toEqual(
       Object.fromEntries(names.slice(1).map((name) => [name, { ...IDLE, loud: "IDLE" }])),
     );
+  }));
+
+class WorkingCharger extends Charger {
+  begin(): void {
+    servedContext().start("_work");
+  }
+  async *_work(): AsyncGenerator<void> {
+    yield await new Promise<void>((resolve) => setTimeout(resolve, 15_000));
+  }
+}
+
+test("the check waits for a draining server, whose objects would send their old rows again", () =>
+  play(async ({ serve, charger, site, complete }) => {
+    const old = await serve(build(WorkingCharger));
+    await charger("a").move("north");
+    await (charger("a") as unknown as { begin(): Promise<void> }).begin();
+    await serve(build(LoudCharger));
+    const drained = old.drain();
+    await complete();
+    expect(await site("north").rows()).toEqual({ a: { ...IDLE, loud: "IDLE" } });
+    await drained;
   }));
 
 let suffix = "";

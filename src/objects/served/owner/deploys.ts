@@ -84,7 +84,6 @@ interface Needs {
 
 export interface Server extends Release {
   readonly name: string;
-  readonly lease: number;
   readonly entries: readonly string[];
 }
 
@@ -127,7 +126,7 @@ export class Deploys {
   readonly #keptSince = new WeakMap<MovableObject, Map<string, Millis>>();
   readonly #publisher: Publisher;
   #entries: readonly string[];
-  readonly #survey = sharedRead(() => Promise.all([this.serversUp(), published(this.#backend)]));
+  readonly #survey = sharedRead(() => Promise.all([this.#serversUp(), published(this.#backend)]));
   readonly #callable: ReadonlySet<string>;
   /** By method. They may be costly, so they are not run twice. */
   readonly #asyncSchemas = new Set<string>();
@@ -183,7 +182,7 @@ export class Deploys {
       names,
       definition,
       time: () => backend.time(),
-      servers: async () => (await this.serversUp()).map(({ entries }) => entries),
+      servers: async () => (await this.#serversUp()).map(({ entries }) => entries),
       objects: () => inventory.existing(""),
       stored: (name) => storedObject(backend, inventory, name),
     });
@@ -235,7 +234,7 @@ export class Deploys {
   /** Moves the object to a server with at least this version. False if there is none. */
   async handOn(object: string, version: number): Promise<boolean> {
     return this.#tolerantly(async () => {
-      const able = (await this.serversUp()).filter((server) => server.version >= version);
+      const able = (await this.#serversUp()).filter((server) => server.version >= version);
       if (able.length === 0)
         await setStoredVersion(this.#backend, { version, object }).catch(this.#reportUnlessTransient);
       return this.#move(object, able);
@@ -372,7 +371,7 @@ export class Deploys {
     const running = servers.flatMap(({ entries }) => entries);
     const others = { all, running, now: this.#backend.time() };
     const dropped = droppedInputs(definition, needs, asked, others);
-    const canRun = (server: Omit<Server, "name" | "lease">, each: Work): boolean => {
+    const canRun = (server: Omit<Server, "name">, each: Work): boolean => {
       const release = releaseIn(each.signature);
       return (
         hasMethod(server.entries, each.method) &&
@@ -458,17 +457,20 @@ export class Deploys {
     );
   }
 
-  async serversUp(): Promise<Server[]> {
+  async #serversUp(): Promise<Server[]> {
     const info = this.#backend.directory.ask(directoryCalls.info());
-    const [{ servers }, methods] = await Promise.all([info, this.#methodsByServer()]);
-    return servers.flatMap(({ name, lease, status }) => {
+    return this.describe(info.then(({ servers }) => servers.filter(({ status }) => status === "up")));
+  }
+
+  /** Adds what these servers have announced. */
+  async describe(named: Promise<readonly { readonly name: string }[]>): Promise<Server[]> {
+    const [servers, methods] = await Promise.all([named, this.#methodsByServer()]);
+    return servers.map(({ name }) => {
       const entries = methods.get(name) ?? [];
       const after = (prefix: string): string | undefined =>
         entries.find((entry) => entry.startsWith(prefix))?.slice(prefix.length);
       const id = after(SERVES) ?? "";
-      return status === "up"
-        ? { name, lease, version: versionOf(name), id, build: after(buildEntryOf({ id })), entries }
-        : [];
+      return { name, version: versionOf(name), id, build: after(buildEntryOf({ id })), entries };
     });
   }
 

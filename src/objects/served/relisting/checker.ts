@@ -60,10 +60,10 @@ export class ListChecker {
   #requests: RequestSender | null = null;
   #ticks = 0;
   #isPolling = false;
-  /** Those that are up, and the leases for which their entries were read. */
+  /** The active ones, and the leases for which their entries were read. */
   #servers: { readonly leases: string; readonly all: readonly Server[] } = { leases: "", all: [] };
   /** The check under way. */
-  #running: { isStopped: boolean } | null = null;
+  #running: { readonly isPrecaution: boolean; isStopped: boolean } | null = null;
   /** Whether it has checked the lists since it took up that task, and since another build ran. */
   #hasChecked = false;
   #retry = { failures: 0, at: 0 };
@@ -109,7 +109,7 @@ export class ListChecker {
 
   async #poll(): Promise<void> {
     const { server, definition, caller } = this.#host;
-    const servers = await this.#serversUp();
+    const servers = await this.#activeServers();
     // One that has just started has no entries yet.
     if (servers.some(({ id }) => id === "")) return;
     if (servers.find((each) => listingOf(each) !== undefined)?.name !== server) return this.stop();
@@ -120,12 +120,14 @@ export class ListChecker {
     const isOneBuild = servers.every((each) => each.id === id && each.build === build);
     if (!mayCheck) this.stop();
     if (!isOneBuild) this.#hasChecked = false;
-    if (this.#running !== null) return;
+    if (this.#running?.isPrecaution === false) return;
     if (listsAlike) await this.#declare();
     const { checked } = await storedListing(this.#read, this.#listing.keyspace);
     const tokens = await this.#tokens();
     const last = isCurrent(checked, tokens) ? checked : null;
     const isComplete = last !== null && last.problem === undefined;
+    // A check that is needed must not wait for a slow one.
+    if (this.#running !== null) return isComplete ? undefined : this.stop();
     if (last === null || last.problem === MIXED) this.#retry = { failures: 0, at: 0 };
     if (!mayCheck) {
       if (last?.problem !== MIXED && !(isComplete && listsAlike))
@@ -134,13 +136,15 @@ export class ListChecker {
       void this.#check(tokens, isComplete).catch(this.#onError);
   }
 
-  /** The longest-running first. */
-  async #serversUp(): Promise<readonly Server[]> {
+  /** Those that may run calls, as one that drains still does. The longest-running is first, among those that are up. */
+  async #activeServers(): Promise<readonly Server[]> {
     const { directory, deploys } = this.#host;
-    const { servers } = await directory.ask(directoryCalls.info());
-    const leases = servers.flatMap(({ lease, status }) => (status === "up" ? lease : [])).join();
+    const active = (await directory.ask(directoryCalls.info())).servers
+      .filter(({ status, keys }) => status === "up" || keys > 0)
+      .sort((a, b) => Number(b.status === "up") - Number(a.status === "up") || a.lease - b.lease);
+    const leases = active.map(({ lease }) => lease).join();
     if (leases !== this.#servers.leases || this.#servers.all.some(({ id }) => id === ""))
-      this.#servers = { leases, all: (await deploys.serversUp()).sort((a, b) => a.lease - b.lease) };
+      this.#servers = { leases, all: await deploys.describe(Promise.resolve(active)) };
     return this.#servers.all;
   }
 
@@ -155,7 +159,7 @@ export class ListChecker {
 
   async #check(tokens: Checked["tokens"], isPrecaution: boolean): Promise<void> {
     const host = this.#host;
-    const running = (this.#running = { isStopped: false });
+    const running = (this.#running = { isPrecaution, isStopped: false });
     const isStopped = (): boolean => running.isStopped || host.serving.status !== "up";
     const check = new ListCheck(host, {
       isStopped,

@@ -67,7 +67,11 @@ export async function summaryOf(keys: Keys, now: number): Promise<Omit<WaitingSu
 type WaitingSurvey = Pick<NodeStatus, "waitingWork" | "incompleteLists" | "waitingWorkUnknown">;
 
 async function listsOf(node: SurveyedNode, keyspace: string): Promise<IncompleteLists | null> {
-  const read: ReadKey = (name, key, call) => staleKeys(node, name)(key)(call);
+  // The keyspace of a former list may have been dropped. Only its token is read.
+  const read: ReadKey = async (name, key, call) =>
+    node.keyspaces().some((each) => each.name === name)
+      ? staleKeys(node, name)(key)(call)
+      : call.decode(null);
   // An absent key has an odd version, and this read of it does not count among the misses of a cache.
   if ((await read(keyspace, LISTS_KEY, keyCalls.version())) % 2 === 1) return null;
   return unlessMalformed(incompleteLists(read, keyspace));
