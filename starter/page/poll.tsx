@@ -1,5 +1,5 @@
 import { useView } from "kvorum-client/react";
-import { useEffect, useState } from "react";
+import { type SubmitEvent, useEffect, useState } from "react";
 import { app } from "./app.ts";
 
 /** A move to another server, as in a deploy, is over at once. So "offline" shows only after a second. */
@@ -25,6 +25,12 @@ export function Poll({ name }: { name: string }) {
   };
   // The choice shows at once, even offline. The counts follow when the vote is stored.
   const vote = (mine: string): void => attempt(optimistic((view) => ({ ...view, mine })).vote(mine));
+  // React empties a form with an `action` later, and with it what was typed meanwhile.
+  const suggest = (event: SubmitEvent): void => {
+    event.preventDefault();
+    attempt(call.suggest(String(new FormData(event.target).get("option"))));
+    event.target.reset();
+  };
   const total = view.options.reduce((sum, { votes }) => sum + votes, 0);
 
   return (
@@ -40,7 +46,7 @@ export function Poll({ name }: { name: string }) {
           <i style={{ width: `${(100 * votes) / (total || 1)}%` }} />
         </button>
       ))}
-      <form action={(form) => attempt(call.suggest(String(form.get("option"))))}>
+      <form onSubmit={suggest}>
         <input
           name="option"
           aria-label="Another option"
