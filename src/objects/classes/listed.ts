@@ -17,6 +17,8 @@ export interface DeclaredList {
 }
 
 const ROW_METHOD = "row:";
+/** The method of the message by which an erased list asks an object for its row. */
+export const LIST_ERASED = "list:erased";
 
 /** The method of the messages that carry rows to this table. */
 export const rowMethod = (table: string): string => ROW_METHOD + table;

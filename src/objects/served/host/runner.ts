@@ -20,7 +20,7 @@ import { waitOfCall } from "../tables/unbuilt-index.ts";
 import type { Activation } from "./activation.ts";
 import type { ObjectGrants } from "./grants.ts";
 import { endingsOwed, Erasure } from "../owner/erasure.ts";
-import { writesOfErasure } from "../lists/receiving.ts";
+import { filledLists, tellListed, writesOfErasure } from "../lists/erasing.ts";
 import type { List } from "../lists/rows.ts";
 import { doubtLists } from "../lists/sending.ts";
 import { checkExists, checkStaysErased, isAbsent } from "../owner/existence.ts";
@@ -65,7 +65,7 @@ type RunningObject = StreamingObject & {
   paceCommit(): void;
 };
 
-/** What a task comes to. Without `args`, no method runs: only triggers, or the endings of a deletion. */
+/** What a task comes to. Without `args`, no method runs: only triggers, or what a deletion owes. */
 type Plan = { readonly method: string; readonly args: string | readonly unknown[] | null } | Applied;
 
 /** What commits with a task besides its reply. */
@@ -133,12 +133,15 @@ export class TaskRunner {
       if (hasAwaited) queueMicrotask(() => this.#object.resume());
     };
     let erasure: Erasure | undefined;
+    let owesListed = tables !== null && filledLists(tables).length > 0;
     const settle = (instance: object): Promise<void> | null => {
       if (run.erases) erasure ??= new Erasure(run, activation);
-      return (
+      const awaited =
         erasure?.step(instance) ??
-        (tables?.hasTriggers === true ? run.tableDraft!.triggers.settle(instance) : null)
-      );
+        (tables?.hasTriggers === true ? run.tableDraft!.triggers.settle(instance) : null);
+      if (awaited !== null || !run.erases || !owesListed) return awaited;
+      owesListed = false;
+      return tellListed(run, tables!);
     };
     host.telemetry.run(task, run.name, plan.method, () =>
       loaded.state.run(
@@ -146,7 +149,7 @@ export class TaskRunner {
         plan.args,
         run,
         (outcome) => this.#object.guard(() => onEnded(outcome), task),
-        tables?.hasTriggers === true || loaded.schedule !== null ? settle : undefined,
+        tables?.hasTriggers === true || loaded.schedule !== null || owesListed ? settle : undefined,
       ),
     );
     if (this.running !== running) return;
@@ -292,7 +295,9 @@ export class TaskRunner {
     const { kind, method } = task.request;
     if (kind === "delete") {
       run.erases = true;
-      if (endingsOwed(run, loaded.schedule).length === 0) return unchanged(String(!loaded.isBlank));
+      const hasListed = tables !== null && filledLists(tables).length > 0;
+      if (!hasListed && endingsOwed(run, loaded.schedule).length === 0)
+        return unchanged(String(!loaded.isBlank));
       task.hasRun = true;
       return { method: kind, args: null };
     }
@@ -370,7 +375,7 @@ export class TaskRunner {
     }
     if (run.creates && !erases) loaded.isBlank = false;
     if (erases) {
-      if (tables !== null) run.operations.push(...writesOfErasure(tables));
+      if (tables !== null && !run.hasToldListed) run.operations.push(...writesOfErasure(tables));
       tables?.erase(state, fields);
       followers?.onErased();
       generators?.interruptAll("its object was erased");

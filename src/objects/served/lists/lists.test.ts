@@ -185,11 +185,12 @@ test("a listing that fails lets its call commit, keeps the old row, and is waiti
   }));
 
 test("a deploy that mends a failing listing reaches the objects that sleep", () =>
-  play(async ({ serve, charger, lists, notes, comesTo }) => {
+  play(async ({ serve, charger, lists, notes, comesTo, sim }) => {
     const faulty = await serve(build(FaultyCharger));
     await charger("a").move("north");
     await charger("a").report("throws");
     expect(await notes("a")).toHaveLength(1);
+    await expect(sim.db.chargers.relist()).rejects.toThrow('"a" cannot be listed: _listing() has failed');
     await faulty.drain();
     await serve();
     await lists("north", { a: { status: "throws" } });
@@ -273,6 +274,30 @@ test("a new server finds a change in code that the listing calls, and wakes only
     expect(await sim.db.sites.get("north").call.having("idle?")).toEqual(["a"]);
   }));
 
+test("a withdrawn canary leaves no rows behind, although its class has the same text", () =>
+  play(async ({ serve, charger, lists, sim, complete }) => {
+    suffix = "";
+    await serve(build(SuffixCharger));
+    await complete();
+    const canary = await serve(build(SuffixCharger));
+    await sim.sleep(5000);
+    suffix = "!";
+    await charger("a").move("north");
+    await lists("north", { a: { status: "idle!" } });
+    await sim.sleep(10_000);
+    suffix = "";
+    await canary.drain();
+    await sim.sleep(5000);
+    expect(await sim.db.sites.get("north").call.rows()).toEqual({ a: IDLE });
+  }));
+
+test("a listing that reads a transient field fails", () =>
+  play(async ({ serve, charger, notes }) => {
+    await serve({ ...build(), chargers: served(Charger, { shards: 2, listed, transient: ["status"] }) });
+    await charger("a").move("north");
+    expect(await notes("a")).toMatchObject([{ reason: expect.stringContaining("It reads this.status") }]);
+  }));
+
 test("a build without the option removes the rows of what it changes or deletes, and a roll forward mends the rest", () =>
   play(async ({ serve, charger, site, lists, sim, complete }) => {
     await serve({ ...build(), chargers: served<Charger>({ shards: 2 }) }, ["sites"]);
@@ -289,14 +314,34 @@ test("a build without the option removes the rows of what it changes or deletes,
     expect([await site("north").rows(), await site("south").rows()]).toEqual([{ c: IDLE }, { a: IDLE }]);
   }));
 
-test("a list that is deleted gets the rows of its objects again", () =>
+test.each([3, 501])("a deleted list gets its %i rows again, and only a long one needs a check", (count) =>
   play(async ({ serve, charger, lists, sim, complete, incomplete }) => {
     await serve();
+    const names = Array.from({ length: count }, (_, at) => `c${at}`);
+    const rows = Object.fromEntries(names.map((name) => [name, IDLE]));
+    await Promise.all(names.map((name) => charger(name).move("north")));
+    await Promise.all([lists("north", rows), complete()]);
+    expect(await sim.db.sites.delete("north")).toBe(true);
+    expect((await incomplete()) !== null).toBe(count > 500);
+    await Promise.all([lists("north", rows), complete()]);
+  }),
+);
+
+test("a list that is deleted right after its objects stays deleted", () =>
+  play(async ({ serve, charger, lists, sim, records }) => {
+    const { running } = await serve(build(), ["chargers"]);
+    const sites = await serve(build(), ["sites"]);
     await charger("a").move("north");
-    await Promise.all([lists("north", { a: IDLE }), complete()]);
+    await lists("north", { a: IDLE });
+    await sites.drain();
+    await sim.db.chargers.delete("a");
+    await running[0]!.drain();
+    await serve(build(), ["sites"]);
     await sim.db.sites.delete("north");
-    expect(await incomplete()).not.toBeNull();
-    await Promise.all([lists("north", { a: IDLE }), complete()]);
+    await serve();
+    await sim.sleep(40_000);
+    const exist = [await sim.db.sites.exists("north"), await sim.db.chargers.exists("a")];
+    expect([exist, await records("a", MESSAGE_PREFIX)]).toEqual([[false, false], []]);
   }));
 
 test("a list with createdBy takes no row until it is opened, and takes removals without coming back", () =>

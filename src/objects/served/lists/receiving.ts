@@ -1,7 +1,4 @@
 /** Stores the row of a listed object in the table that is declared for it (SPEC.md, LS7). */
-import { TOKEN_FIELD } from "../../../api/objects/lists.ts";
-import { LISTS_KEY } from "../../../api/objects/served.ts";
-import { Operation, word } from "../../../client/calls/operation.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { decodeValue } from "../../classes/encoding.ts";
 import { tableOfRows } from "../../classes/listed.ts";
@@ -41,13 +38,4 @@ export function storeRow(draft: TableDraft | null, { table, key, text, isList }:
   if (!isList) return;
   if (text === null) draft!.put(table, key, undefined, "delete");
   else draft!.put(table, key, decodeValue(text, draft!.tables.backend.definition.classes), "set");
-}
-
-/** The write that has to commit with the erasure of these tables: none, unless that removes rows of lists (LS8). */
-export function writesOfErasure({ backend, declared, revisions }: Tables): Operation<unknown>[] {
-  const { tables } = revisions.latest.stored;
-  // A row is counted only once the row that it replaces has been read.
-  const mayHaveRows = (rows: number): boolean => rows > 0 || revisions.latest.ready !== null;
-  if (!tables.some(({ name, rows }) => declared.get(name)?.of !== undefined && mayHaveRows(rows))) return [];
-  return [new Operation("write", "hdel", backend.names.inside(LISTS_KEY), [word(TOKEN_FIELD)], () => null)];
 }

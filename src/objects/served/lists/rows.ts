@@ -73,17 +73,33 @@ function refuseClock(): never {
 export function rowsOf(definition: Definition, name: string, { state, isBlank }: LoadedState): Row[] | Error {
   const rows: Row[] = [];
   if (isBlank) return rows;
+  const [{ graph }, context] = [state, new ListingContext(name)];
+  let unstored: unknown;
+  const onField = (field: unknown): void => void (graph.transient?.has(field) && (unstored ??= field));
   for (const list of definition.lists) {
     const read = (instance: object): Row | null => guarded(() => rowOf(definition, list, instance));
+    // A write opens a call in this scope, and is refused, since the method has another.
+    const scope = { context, ended: true };
+    graph.view = { scope, onField };
     try {
-      const row = contained(list.method, logFailure, () => state.read(read, new ListingContext(name)));
+      const row = contained(list.method, logFailure, () => state.read(read, context));
+      if (unstored !== undefined) throw readsUnstored(unstored);
       if (row !== null) rows.push(row);
-    } catch (cause) {
+    } catch (thrown) {
+      const cause = unstored === undefined ? thrown : readsUnstored(unstored);
       return new Error(`${list.method}() has failed: ${reasonOf(cause)}`, { cause });
+    } finally {
+      graph.view = null;
+      if (graph.scope === scope) graph.rollBack();
     }
   }
   return rows;
 }
+
+const readsUnstored = (field: unknown): KvorumError =>
+  badRequest(
+    `It reads this.${String(field)}, which is a table, transient or a dependency. Keep what the row needs in a stored field.`,
+  );
 
 function reasonOf(thrown: unknown): string {
   const { code, message } = recordOf(thrown);

@@ -52,6 +52,12 @@ export function doubtLists(loaded: LoadedState, lists: readonly List[]): void {
   store(loaded, digests);
 }
 
+/** An object that has left the list, or has sent its removal, has nothing to add. */
+export function onListErased(loaded: LoadedState, args: string): void {
+  const [list] = JSON.parse(args) as [List];
+  if (digestsOf(loaded).has(idOf(list))) doubtLists(loaded, [list]);
+}
+
 /** Sends the rows that have changed, and removes those that are gone. Returns whether any waits for a receipt. */
 export function sendRows(sender: RowSender, loaded: LoadedState, rows: readonly Row[]): boolean {
   if (areSent(rows, loaded.sentRows)) return false;

@@ -122,6 +122,8 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   erases = false;
   /** Its erasure has run the endings of all background work. */
   hasEndedWork = false;
+  /** Its erasure has asked the objects in its lists for their rows. */
+  hasToldListed = false;
   hasEnded = false;
   isAborted = false;
   /** Unlike `isAborted`, this stays false for a generator that has ended. */

@@ -4,6 +4,7 @@ import type { Progress } from "../../../api/objects/served.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
+import { LIST_ERASED } from "../../classes/listed.ts";
 import { errorOf, type ErrorRecord, foundNoObject, recordOf } from "../../state/errors.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
@@ -12,7 +13,7 @@ import type { Channel, Message, Refused, Unsent } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
 import { arrivingRow, storeRow } from "../lists/receiving.ts";
 import { rowsOf } from "../lists/rows.ts";
-import { doubtLists, listOfMessage, sendRows } from "../lists/sending.ts";
+import { doubtLists, listOfMessage, onListErased, sendRows } from "../lists/sending.ts";
 import { checkExists } from "./existence.ts";
 import { MAX_TIMERS_MS } from "./order.ts";
 import { Run, type RunHost } from "./run.ts";
@@ -150,11 +151,15 @@ export class ScheduleRunner implements SendingObject {
     return run;
   }
 
-  /** The method of a timer or a message; null for other tasks. A row has no `args`. Throws what fails the run. */
+  /** The method of a timer or a message; null for other tasks. Those of lists have no `args`. Throws what fails the run. */
   callOf(task: Task, run: Run): { readonly method: string; readonly args: string | null } | null {
     const { definition } = this.host;
     if (run.delivery !== null) {
       const { method } = run.delivery;
+      if (method === LIST_ERASED) {
+        onListErased(this.#loaded, run.delivery.args);
+        return { method, args: null };
+      }
       const row = arrivingRow(this.host, this.#object.tables, run.delivery);
       if (row !== null) {
         if (row.text !== null) checkExists(this.host, this.#loaded, this.name, method);
@@ -308,7 +313,11 @@ export class ScheduleRunner implements SendingObject {
       const delay =
         task.verdict instanceof PausedError ? task.verdict : this.#object.tables?.waits.reasons.get(cause);
       if (delay !== undefined) return answerOf({ kind: "later", code: delay.code, problem: delay.message });
-      if (body.awaitsMethod && arrivingRow(this.host, this.#object.tables, body) === null)
+      if (
+        body.awaitsMethod &&
+        body.method !== LIST_ERASED &&
+        !arrivingRow(this.host, this.#object.tables, body)
+      )
         this.host.definition.checkMethod(body.method);
       if (body.awaitsMethod && task.verdict instanceof KvorumError && task.verdict.code === "incompatible")
         throw task.verdict;

@@ -161,15 +161,16 @@ export class ListCheck {
     return inspected.filter((each) => each !== null);
   }
 
-  /** Null for an object whose listing is known to fail, which is reported as its waiting work. */
-  async #inspect({ name, lists: others }: Suspect, usual: UsualFields | null): Promise<Inspected | null> {
+  /** Rejects if its listing fails, once its owner has noted that as waiting work. */
+  async #inspect({ name, lists: others }: Suspect, usual: UsualFields | null): Promise<Inspected> {
     const host = this.#host;
     const stored = await this.#retrying(() => new ObjectStore(host, name).readStored(usual));
     const loaded = await LoadedState.of(host, name, stored);
     const isNoted = loaded.schedule?.waiting.get("listing", "") !== undefined;
     const rows = rowsOf(host.definition, name, loaded);
+    if (rows instanceof Error && isNoted) throw rows;
     if (rows instanceof Error)
-      return isNoted ? null : { name, lists: [], rows: new Map(), isStale: true, waitsSince: Infinity };
+      return { name, lists: [], rows: new Map(), isStale: true, waitsSince: Infinity };
     const all = byList([...unpacked(loaded.sentRows), ...rows]);
     const lists = [
       ...Array.from(all.values(), ({ list }) => list),

@@ -40,7 +40,8 @@ const RETRIES: Backoff = { base: 2000, cap: 600_000 };
 /** A check that is only a precaution takes a fifth of the time. */
 const REST = { needed: 0.5, precaution: 4 };
 
-const MIXED = "Its servers have different listings or versions. The check begins when the deploy has ended.";
+const MIXED =
+  "The check waits until all servers have one version and one text of the listing, as after a deploy. Compile them alike.";
 
 type Host = StoreBackend & { readonly deploys: Deploys; readonly serving: { readonly status: string } };
 
@@ -64,7 +65,7 @@ export class ListChecker {
   #servers: { readonly leases: string; readonly all: readonly Server[] } = { leases: "", all: [] };
   /** The check under way. */
   #running: { readonly isPrecaution: boolean; isStopped: boolean } | null = null;
-  /** Whether it has checked the lists since it took up that task, and since another build ran. */
+  /** Whether it has checked the lists since it took up that task, and since the last server left. */
   #hasChecked = false;
   #retry = { failures: 0, at: 0 };
 
@@ -77,11 +78,17 @@ export class ListChecker {
     this.#onError = (error) => (isTransient(error) ? undefined : onError(error));
   }
 
-  /** Before the server takes a call. Rejects only with a transient error, since it has to start in a full keyspace too. */
+  /** Before the server takes a call. It starts in a full keyspace too, but not without the rights to keep its lists. */
   async start(): Promise<void> {
-    await this.#declare().catch((error: unknown) =>
-      isTransient(error) ? Promise.reject(error) : this.#onError(error),
-    );
+    try {
+      await this.#declare();
+      await this.#tokens();
+    } catch (error) {
+      if (isTransient(error)) throw error;
+      if (!(error instanceof KvorumError && error.code === "forbidden")) return this.#onError(error);
+      const keyspaces = keyspacesOf(this.#listing).join(" and ");
+      throw new KvorumError("forbidden", `A server of listed objects needs the role write in ${keyspaces}.`);
+    }
   }
 
   /** Marks the lists as incomplete, unless this listing has made them. */
@@ -116,10 +123,7 @@ export class ListChecker {
     const listsAlike = servers.every((each) => listingOf(each) === this.#listing.digest);
     // A check wakes objects, and must not lead them to a canary that would migrate them.
     const mayCheck = listsAlike && servers.every(({ version }) => version === definition.version);
-    const { id, build } = definition.release;
-    const isOneBuild = servers.every((each) => each.id === id && each.build === build);
     if (!mayCheck) this.stop();
-    if (!isOneBuild) this.#hasChecked = false;
     if (this.#running?.isPrecaution === false) return;
     if (listsAlike) await this.#declare();
     const { checked } = await storedListing(this.#read, this.#listing.keyspace);
@@ -132,7 +136,7 @@ export class ListChecker {
     if (!mayCheck) {
       if (last?.problem !== MIXED && !(isComplete && listsAlike))
         await this.#record({ tokens, problem: MIXED });
-    } else if (isComplete ? isOneBuild && !this.#hasChecked : caller.driver.clock.now() >= this.#retry.at)
+    } else if (isComplete ? !this.#hasChecked : caller.driver.clock.now() >= this.#retry.at)
       void this.#check(tokens, isComplete).catch(this.#onError);
   }
 
@@ -143,6 +147,8 @@ export class ListChecker {
       .filter(({ status, keys }) => status === "up" || keys > 0)
       .sort((a, b) => Number(b.status === "up") - Number(a.status === "up") || a.lease - b.lease);
     const leases = active.map(({ lease }) => lease).join();
+    const stays = ({ name }: Server): boolean => active.some((each) => each.name === name);
+    if (!this.#servers.all.every(stays)) this.#hasChecked = false;
     if (leases !== this.#servers.leases || this.#servers.all.some(({ id }) => id === ""))
       this.#servers = { leases, all: await deploys.describe(Promise.resolve(active)) };
     return this.#servers.all;
