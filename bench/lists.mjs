@@ -5,7 +5,7 @@
  * exactly its rows. Its heap is the server's memory limit:
  *
  *   npm run build && node --max-old-space-size=256 bench/lists.mjs [--objects 200000] [--lists 20] [--callers 64]
- *     [--rounds 5] [--seconds 5] [--port 24800]
+ *     [--rounds 7] [--seconds 5] [--port 24800]
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
@@ -25,7 +25,7 @@ const flags = readFlags({
   objects: 200_000,
   lists: 20,
   callers: 64,
-  rounds: 5,
+  rounds: 7,
   seconds: ROUND_SECONDS,
   port: 24800,
 });
@@ -174,11 +174,15 @@ async function run({ call }, duration = flags.seconds) {
 
 for (const load of LOADS.slice(0, 2))
   await warmUp(load.title, async (seconds) => (await run(load, seconds)).rate);
-const results = await inTurns(flags.rounds, LOADS, run);
+// Apart, since changed rows leave work behind that would fall on the turns after them.
+const results = [
+  ...(await inTurns(flags.rounds, LOADS.slice(0, 2), run)),
+  ...(await inTurns(Math.min(3, flags.rounds), LOADS.slice(2), run)),
+];
 const rows = LOADS.map(({ title }, i) => [
   title,
   spreadOf(results[i], "rate", figure),
-  i === 0 ? "" : ratioOf(results[i], results[0], "rate"),
+  i === 1 ? ratioOf(results[i], results[0], "rate") : "",
   spreadOf(results[i], "cpu", figure),
 ]);
 console.log(markdown(["a call", "per second", "relative to the first row", "CPU, µs"], rows));

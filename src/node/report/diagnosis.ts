@@ -189,7 +189,7 @@ function waitingProblem({ keyspace, objects, oldest }: WaitingSummary): Problem 
 
 function listProblem({ keyspace, lists, state, reason }: IncompleteLists): Problem {
   const advice = {
-    "under-way": "It ends by itself, after about a minute for each 100,000 objects.",
+    "under-way": "It ends by itself. For 100,000 objects that takes minutes.",
     stuck: `The servers try again. See \`kvorum object waiting ${keyspace}\`.`,
     "no-server": "Start a program that serves the class. It then mends them.",
   }[state];

@@ -25,7 +25,8 @@ import { successor } from "../tables/order.ts";
 /** The objects that are compared, and at most woken, at a time. */
 const PAGE = 256;
 /** The pauses after which the rows of a page are expected in their lists. */
-const ARRIVAL_PAUSES_MS = [20, 50, 100, 200, 400, 800, 1600, 3200];
+const ARRIVAL_PAUSES_MS = [20, 40, 60, 80, 100, 200, 400, 800, 1600, 3200];
+const REINSPECT_AFTER_MS = 100;
 
 export interface CheckOptions {
   /** Has the object's owner send its rows to these lists again, or remove them there. */
@@ -115,30 +116,35 @@ export class ListCheck {
   /** Waits for the rows that it has had sent, so that the lists set the pace. */
   async #mend(suspects: readonly Suspect[]): Promise<void> {
     const host = this.#host;
-    let wrong = await this.#wrongAmong(suspects);
-    if (wrong.length === 0 || this.#options.isStopped()) return;
+    const objects = await this.#inspectAll(suspects);
+    let wrong = await this.#wrongAmong(objects);
+    const told = new Set([...wrong, ...objects.filter(({ isStale }) => isStale)]);
+    if (this.#options.isStopped()) return;
     await Promise.all(
-      wrong.map(({ name, lists }) =>
+      Array.from(told, ({ name, lists }) =>
         this.#options.resend(name, lists).catch((error: unknown) => this.#fail(name, error)),
       ),
     );
     const sentAt = host.time();
     for (const pause of ARRIVAL_PAUSES_MS) {
-      await host.caller.driver.sleep(pause);
-      // The list of an object that keeps changing may always be a row behind.
-      wrong = (await this.#wrongAmong(wrong)).filter(({ waitsSince }) => waitsSince <= sentAt);
       if (wrong.length === 0 || this.#options.isStopped()) return;
+      await host.caller.driver.sleep(pause);
+      // The object may have changed since, and the list of one that keeps changing may always be a row behind.
+      if (pause >= REINSPECT_AFTER_MS)
+        wrong = (await this.#inspectAll(wrong)).filter(({ waitsSince }) => waitsSince <= sentAt);
+      wrong = await this.#wrongAmong(wrong);
     }
-    this.#problem ??= `The row of ${JSON.stringify(wrong[0]!.name)} has not reached its list.`;
+    if (wrong.length > 0)
+      this.#problem ??= `The row of ${JSON.stringify(wrong[0]!.name)} has not reached its list.`;
   }
 
-  async #wrongAmong(suspects: readonly Suspect[]): Promise<Inspected[]> {
-    const objects = await this.#inspectAll(suspects);
+  /** Those of which a list has another row. */
+  async #wrongAmong(objects: readonly Inspected[]): Promise<Inspected[]> {
     const members = new Map<string, { readonly list: List; readonly objects: Inspected[] }>();
     for (const object of objects)
       for (const list of object.lists)
         getOrInsert(members, idOf(list), () => ({ list, objects: [] })).objects.push(object);
-    const wrong = new Set(objects.filter(({ isStale }) => isStale));
+    const wrong = new Set<Inspected>();
     await Promise.all(
       Array.from(members.values(), async ({ list, objects: listed }) => {
         const found = await this.#storedRows(list, listed);
@@ -161,16 +167,16 @@ export class ListCheck {
     return inspected.filter((each) => each !== null);
   }
 
-  /** Rejects if its listing fails, once its owner has noted that as waiting work. */
   async #inspect({ name, lists: others }: Suspect, usual: UsualFields | null): Promise<Inspected> {
     const host = this.#host;
     const stored = await this.#retrying(() => new ObjectStore(host, name).readStored(usual));
     const loaded = await LoadedState.of(host, name, stored);
     const isNoted = loaded.schedule?.waiting.get("listing", "") !== undefined;
     const rows = rowsOf(host.definition, name, loaded);
-    if (rows instanceof Error && isNoted) throw rows;
-    if (rows instanceof Error)
-      return { name, lists: [], rows: new Map(), isStale: true, waitsSince: Infinity };
+    if (rows instanceof Error) {
+      this.#fail(name, rows);
+      return { name, lists: [], rows: new Map(), isStale: !isNoted, waitsSince: Infinity };
+    }
     const all = byList([...unpacked(loaded.sentRows), ...rows]);
     const lists = [
       ...Array.from(all.values(), ({ list }) => list),

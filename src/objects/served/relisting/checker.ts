@@ -38,7 +38,7 @@ const TICKS_PER_POLL = 4;
 const RELIST_POLL_MS = 250;
 const RETRIES: Backoff = { base: 2000, cap: 600_000 };
 /** A check that is only a precaution takes a fifth of the time. */
-const REST = { needed: 0.5, precaution: 4 };
+const REST = { needed: 0, precaution: 4 };
 
 const MIXED =
   "The check waits until all servers have one version and one text of the listing, as after a deploy. Compile them alike.";
