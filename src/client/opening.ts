@@ -12,6 +12,8 @@ import type { ClientDriver } from "./driver.ts";
 
 /** How often the topology is asked for while something is waited for. */
 const POLL_MS = 50;
+/** Nodes that have just been upgraded raise the cluster's version within moments. */
+const UPGRADE_WAIT_MS = 5000;
 const TOO_OLD =
   `This client needs cluster version ${OLDEST_PEER_VERSION}. ` +
   "Upgrade all nodes to Kvorum 1.3.0 or later, and finish that upgrade, before the programs.";
@@ -56,8 +58,14 @@ export async function opened(
   refuseDrift(declared, await topologyWhere(driver, deadline, isReady, ["no-leader"]));
 }
 
-/** The client's only check of versions: the rest of it uses whatever this version has. */
+/** The client uses whatever this version has. Only what is newer needs `requireVersion`. */
 const isSupported = ({ clusterVersion = 0 }: Topology): boolean => clusterVersion >= OLDEST_PEER_VERSION;
+
+/** Rejects with `upgrade-pending` unless the cluster has this version, or soon reaches it. */
+export async function requireVersion(driver: ClientDriver, version: number, refusal: string): Promise<void> {
+  const suits = ({ clusterVersion = 0 }: Topology): boolean => clusterVersion >= version;
+  await topologyWhere(driver, driver.clock.now() + UPGRADE_WAIT_MS, suits, ["upgrade-pending", refusal]);
+}
 
 function refuseDrift(declared: Declarations, topology: Topology): void {
   const error = drift(declared, topology);

@@ -198,4 +198,6 @@ export const SINCE = {
   deletedUsers: 13,
   /** A restore that replaces a whole keyspace forgets the idempotency keys of the writes that it undoes. */
   undoneWrites: 13,
+  /** A node that opens closed keys has the lists across objects checked. */
+  checkedLists: 13,
 } as const;

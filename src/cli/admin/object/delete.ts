@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { plural } from "../../../core/text/plural.ts";
 import { formatDuration } from "../../../core/text/quantities.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { compileGlob, refuseGlobs } from "../../../data/engine/arguments/glob.ts";
 import { DEFAULT_WAIT_MS, Deletion, type Matching, matchingIn } from "../../../server/backup/deletion.ts";
 import { BackupError } from "../../../server/backup/errors.ts";
@@ -14,6 +15,7 @@ import { durationOf } from "../../shared/input/duration-flag.ts";
 import { withProgress } from "../../shared/progress/progress.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import { encoded, orderedKeyspaces, RemoteData } from "../../shared/remote/data.ts";
+import { requireVersion } from "../../shared/remote/floor.ts";
 import type { Reached } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
 import { oneLine } from "../../shared/text/printable.ts";
@@ -111,6 +113,8 @@ async function deleteMatching(
   if (refuseGlobs(patterns.map((each) => Buffer.from(each))) !== null)
     throw usage("--match: a pattern is too long", EXAMPLE);
   const reached = await reachCurrent(flags.url, context);
+  // Older nodes would leave the rows of the deleted objects in lists.
+  requireVersion(reached.status, SINCE.checkedLists, "--match");
   const keyspaces = orderedKeyspaces(reached).sort();
   for (const pattern of patterns)
     if (!/^[^:]+:./s.test(pattern) || matchingIn(keyspaces, binaryOf(pattern)).length === 0)

@@ -85,3 +85,10 @@ test.each<[string, Partial<NodeStatus>, string]>([
   expect(await cli("upgrade status")).toMatch(/^0 The upgrade from cluster version 11 to 12/);
   expect(await cli("node list")).toMatch(/^0 NODE/);
 });
+
+test("a deletion by pattern is refused until the cluster has the version of 2.0", async () => {
+  const { cli } = await clusterWith({ upgrade: upgrade(12, 13) });
+  expect(await cli("object delete --match *:acme/* --yes")).toMatch(
+    /^1 error: upgrade-pending: --match needs cluster version 13; nothing was done[^]*kvorum upgrade finish/,
+  );
+});

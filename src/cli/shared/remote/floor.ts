@@ -1,6 +1,7 @@
 /** Commands work with nodes of 1.3.0 and later, in a cluster that has reached their version. */
 import type { Command } from "commander";
 import type { NodeStatus } from "../../../api/status.ts";
+import { ERRORS } from "../../../core/errors.ts";
 import { OLDEST_PEER_VERSION } from "../../../core/world.ts";
 import { retry } from "../../../io/world/retry.ts";
 import { upgradeText } from "../../../node/report/upgrade.ts";
@@ -33,6 +34,15 @@ export function refuseOldRelease(status: NodeStatus): NodeStatus {
 
 const isBelowFloor = ({ upgrade }: NodeStatus): boolean =>
   upgrade !== undefined && upgrade.clusterVersion < OLDEST_PEER_VERSION;
+
+/** Refuses `what` while the cluster is below a version that is later than the floor. */
+export function requireVersion({ upgrade }: NodeStatus, version: number, what: string): void {
+  if (upgrade !== undefined && upgrade.clusterVersion >= version) return;
+  throw new CliError(
+    `upgrade-pending: ${what} needs cluster version ${version}; nothing was done`,
+    ERRORS["upgrade-pending"].hint,
+  );
+}
 
 /** Asks for a node's status until its cluster has reached the floor, and fails if it does not do so soon. */
 export async function atFloor(ask: () => Promise<NodeStatus>): Promise<NodeStatus> {

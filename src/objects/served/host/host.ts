@@ -255,6 +255,7 @@ export class ServerHost implements HostServices {
         else this.#tick();
       });
       const passes = (error: unknown): boolean => isTransient(error) && driver.clock.now() < deadline;
+      if (this.#listChecker !== null) await this.#listChecker.refuseOldNodes();
       await retrying(driver, () => this.deploys.admit(), passes);
       await retrying(driver, () => this.secret.share(), passes);
       if (this.#listChecker !== null) await retrying(driver, () => this.#listChecker!.start(), passes);

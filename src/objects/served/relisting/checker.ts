@@ -20,9 +20,11 @@ import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import { Names } from "../../../client/schema/names.ts";
+import { requireVersion } from "../../../client/opening.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
+import type { SINCE } from "../../../core/versions.ts";
 import { read, write } from "../../classes/releases/published.ts";
 import { errorOf, recordOf } from "../../state/errors.ts";
 import { RequestSender } from "../caller/requests.ts";
@@ -39,6 +41,9 @@ const RELIST_POLL_MS = 250;
 const RETRIES: Backoff = { base: 2000, cap: 600_000 };
 /** A check that is only a precaution takes a fifth of the time. */
 const REST = { needed: 0, precaution: 4 };
+
+/** The table itself would add to the size of the client. */
+const CHECKED_SINCE: typeof SINCE.checkedLists = 13;
 
 const MIXED =
   "The check waits until all servers have one version and one text of the listing, as after a deploy. Compile them alike.";
@@ -76,6 +81,15 @@ export class ListChecker {
     this.#listing = { keyspace: names.keyspace, digest: definition.listingDigest, lists };
     this.#read = readerOf(caller);
     this.#onError = (error) => (isTransient(error) ? undefined : onError(error));
+  }
+
+  /** Before the server writes anything. Older nodes would leave lists wrong after a restore (LS8). */
+  refuseOldNodes(): Promise<void> {
+    return requireVersion(
+      this.#host.caller.driver,
+      CHECKED_SINCE,
+      `The option listed of "${this.#listing.keyspace}" needs Kvorum 2.0.0 or later on all nodes. Finish that upgrade first.`,
+    );
   }
 
   /** Before the server takes a call. It starts in a full keyspace too, but not without the rights to keep its lists. */
