@@ -15,7 +15,7 @@ export type RefusalReason =
   | "short-ledger"
   /** The cursor has expired, or the nodes that held it have restarted. */
   | "lost-cursor"
-  /** A restore has closed one of the keys. */
+  /** A restore or a deletion has closed one of the keys. */
   | "closed"
   /** The server lacks the command, or its cluster is not upgraded yet. */
   | "too-new";
@@ -52,8 +52,11 @@ export const tooLarge = (what: keyof typeof TOO_LARGE, rest: string): Failure =>
 
 export const changedKeyText = (key: string): string => `The key ${key} ${KEY_CHANGED}`;
 
-export const closedKeysText = (keyspace: string): string =>
-  `These keys of "${keyspace}" ${CLOSED} (kvorum doctor).`;
+/** The text for a deletion has the words of a restore too, since released clients know closed keys by them. */
+export const closedKeysText = (keyspace: string, isDeletion = false): string =>
+  isDeletion
+    ? `A deletion has closed these keys of "${keyspace}" until it ends, just as restored keys ${CLOSED} (kvorum doctor).`
+    : `These keys of "${keyspace}" ${CLOSED} (kvorum doctor).`;
 
 export const shortLedger = (size: number, wanted: number): Failure =>
   new Failure(`${SHORT_LEDGER} ${size} entries, not ${wanted}`);

@@ -9,10 +9,12 @@ import type { Stretch } from "../../data/shard/backup/selection.ts";
 
 export interface ClosedStretch extends Stretch {
   readonly keyspace: string;
+  readonly isDeletion?: boolean | undefined;
 }
 
 export interface Reached {
   readonly keyspace: string;
+  readonly isDeletion?: boolean | undefined;
   /** Set if the call's page begins before the closed keys, and has to end here. */
   readonly cutAt?: string;
 }
@@ -38,7 +40,13 @@ export function firstReached(
   const first = stretches.find(
     (each) => from < each.to && (to === null || each.from < to) && admits(each.start),
   );
-  return first && { keyspace: first.keyspace, ...(isPaged && from < first.from && { cutAt: first.from }) };
+  return (
+    first && {
+      keyspace: first.keyspace,
+      isDeletion: first.isDeletion,
+      ...(isPaged && from < first.from && { cutAt: first.from }),
+    }
+  );
 }
 
 export function pageBefore(end: string, page: Reply): Reply {

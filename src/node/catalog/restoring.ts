@@ -174,7 +174,7 @@ export const isMaintenance = ({ name, housekeeping }: CommandSpec): boolean =>
   housekeeping || name === ".header" || name.startsWith(".restore") || name.startsWith(".range-");
 
 const sentenceOf = (closed: ClosedKeys | undefined): string | null =>
-  closed === undefined ? null : closedKeysText(closed.keyspace);
+  closed === undefined ? null : closedKeysText(closed.keyspace, isOfDeletion(closed));
 
 /**
  * Why the shard must not take the operation, or null. A removal that comes late would hit restored keys, and late
@@ -276,10 +276,15 @@ export class ClosedShards {
   reachedBy(group: GroupId, call: CommandCall): Reached | undefined {
     const closed = this.#byGroup.get(group);
     if (closed === undefined) return undefined;
-    if (call.spec.name === ".flush") return closed[0];
+    if (call.spec.name === ".flush")
+      return { keyspace: closed[0]!.keyspace, isDeletion: isOfDeletion(closed[0]!) };
     if (!this.#stretches.has(group)) {
       const all = closed.flatMap((each) =>
-        stretchesOf(each, each.keyspace).map((stretch) => ({ keyspace: each.keyspace, ...stretch })),
+        stretchesOf(each, each.keyspace).map((stretch) => ({
+          keyspace: each.keyspace,
+          isDeletion: isOfDeletion(each),
+          ...stretch,
+        })),
       );
       this.#stretches.set(
         group,

@@ -70,7 +70,7 @@ export const PROBLEM_CODES = {
   },
   "Keyspaces and requests": {
     handover: "Keys are still moving between `default` and the keyspace that has their prefix.",
-    restoring: "Keys are closed to clients until their restore is complete.",
+    restoring: "Keys are closed to clients until their restore or deletion is complete.",
     "no-room-for-copy": "Copying a keyspace's data waits for disk space, or was given up for lack of it.",
     "no-replicas-for-copy": "Copying a keyspace's data waits for nodes that are down, or was given up.",
     "more-shards": "A note: a keyspace with one shard has grown large, or leaves nodes without work.",

@@ -228,7 +228,7 @@ export class Requests extends Submitter {
         ? failureReply("damaged", MAY_REACH_DAMAGE)
         : null) ??
       (closed !== undefined && closed.cutAt === undefined
-        ? failureReply("contended", closedKeysText(closed.keyspace))
+        ? failureReply("contended", closedKeysText(closed.keyspace, closed.isDeletion))
         : null) ??
       refuseEnvelope(call.spec.access, options) ??
       refuseContradiction(this.#state.table, [{ group, call }], options);

@@ -2,8 +2,10 @@
 import { rejects } from "node:assert/strict";
 import { expect, onTestFinished, test } from "vitest";
 import { passing } from "../../client/cluster.testkit.ts";
+import { isClosedKey } from "../../client/machine/outcome.ts";
 import { replicated, served, servedContext, table } from "../../entries/client.ts";
 import { extent, seeds } from "../../../test/extent.ts";
+import { surveyWaiting } from "../http/data/objects/waiting-survey.ts";
 import { Restores } from "./cluster/restores.ts";
 import { DEFAULT_WAIT_MS, Deletion } from "./deletion.ts";
 import { BackupError, Interruption } from "./errors.ts";
@@ -47,6 +49,12 @@ class Device {
     const { db, name } = servedContext();
     await sleep(20_000);
     await db.wallets.get(name).call.touch();
+  }
+  plan(): void {
+    servedContext().timers.set("fail", { after: 5000 });
+  }
+  fail(): void {
+    throw new Error("broken");
   }
   touch(): void {
     this.beats++;
@@ -169,4 +177,19 @@ test("an unfinished deletion holds up only the commands for its own names", asyn
   await expect(remove("*:acme/*")).rejects.toThrow("a restore of chargers is unfinished");
   await story.restore({ match: "*:acme/*", merges: true });
   expect((await names("")).sort()).toEqual(["acme/1", "third/1"]);
+});
+
+test("waiting work passes over closed objects, and a listing that fails names the deletion", async () => {
+  const { story, wait, db, remove, names } = await fleet(1);
+  for (const tenant of ["acme", "other"]) await wait(db.chargers.get(`${tenant}/1`).call.plan());
+  await expect(remove("*:acme/*", 1)).rejects.toThrow("killed");
+  await wait(story.sleep(30_000));
+  expect(await wait(surveyWaiting(story.host("n1").node!))).toEqual({
+    waitingWork: [
+      { keyspace: "chargers", objects: 1, oldest: expect.objectContaining({ object: "other/1" }) },
+    ],
+  });
+  const refusal = await names("").catch((error: unknown) => error);
+  expect(isClosedKey(refusal) && refusal.message).toContain('A deletion has closed these keys of "chargers"');
+  expect(story.do("n1", "exists chargers:served/{acme/1}")).toContain("A deletion has closed");
 });

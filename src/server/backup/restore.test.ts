@@ -468,7 +468,9 @@ describe("a restore that replaces", () => {
     const backups = new Backups(new Holder(story.host("n1").node!));
     const { id } = await passing(story.cluster, backups.cut({ keyspaces: ["p"], attempt: 1 }));
     await expect(story.restore({ replaces }, "keys")).rejects.toThrow("killed");
-    await expect(passing(story.cluster, backups.chunk(id, 0, 0))).rejects.toThrow("a restore of p has begun");
+    await expect(passing(story.cluster, backups.chunk(id, 0, 0))).rejects.toThrow(
+      "a restore or a deletion in p has begun",
+    );
   });
 
   test("spares a keyspace that has left default, unless its prefix is named", async () => {

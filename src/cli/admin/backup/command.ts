@@ -13,7 +13,13 @@ import { withRetries } from "../../../server/backup/attempts.ts";
 import type { BackupEndpoint, Cut, ReportEndpoint } from "../../../server/backup/endpoint.ts";
 import { BackupError, TestFailed } from "../../../server/backup/errors.ts";
 import { withPoint } from "../../../server/backup/point.ts";
-import { damageNote, flawsOf, type Mark, notesAmong } from "../../../server/backup/repository/flaws.ts";
+import {
+  damageNote,
+  flawsOf,
+  notesText,
+  type Mark,
+  notesAmong,
+} from "../../../server/backup/repository/flaws.ts";
 import { chunksOf, type Manifest, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Pin } from "../../../server/backup/repository/pins.ts";
 import type { Repository, Sink } from "../../../server/backup/repository/repository.ts";
@@ -155,7 +161,7 @@ async function take(
       : `backup ${summary.id}: ${content}; ${cost}${encryption}`,
     output,
   );
-  for (const note of summary.notes) session.warn(`note: ${note}`);
+  for (const note of summary.notes) session.warn(`note: ${notesText(note)}`);
   for (const { spec, origins } of manifest.keyspaces)
     if (onCut !== undefined && origins === undefined)
       session.warn(`note: the changes of ${spec.name} (${spec.replication}) are not kept between backups`);
@@ -405,7 +411,7 @@ const list = (source: string, flags: Flags, context: CliContext, session: Sessio
       String(each.keys),
       formatBytes(each.bytes),
       each.whole ? "(all)" : each.keyspaces.join(" "),
-      ...(hasFlaws ? [each.flaws.join("; ") || "-"] : []),
+      ...(hasFlaws ? [notesText(...each.flaws) || "-"] : []),
     ]);
     context.stdout.write(
       flags.json === true ? `${JSON.stringify(all)}\n` : table(columns, rows, context.style),
@@ -437,7 +443,7 @@ const verify = (source: string, flags: Flags, context: CliContext, session: Sess
         const flaws = await repository.flaws(manifest);
         if (flaws.length === 0) return session.say(`${id}: sound`);
         flawed.add(id);
-        session.warn(`${id}: its files are intact, but ${flaws.join("; ")}`);
+        session.warn(`${id}: its files are intact, but ${notesText(...flaws)}`);
       } finally {
         await pin?.remove();
       }

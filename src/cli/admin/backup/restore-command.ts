@@ -10,7 +10,12 @@ import { describeDamage } from "../../../server/backup/damaged-keys.ts";
 import { RestoreStopped } from "../../../server/backup/errors.ts";
 import { floorOf, leastTokenOf } from "../../../server/backup/fencing.ts";
 import { withPoint } from "../../../server/backup/point.ts";
-import { halfRestoredNote, incompleteNote, notesAmong } from "../../../server/backup/repository/flaws.ts";
+import {
+  halfRestoredNote,
+  incompleteNote,
+  notesAmong,
+  notesText,
+} from "../../../server/backup/repository/flaws.ts";
 import { recordSuccessor } from "../../../server/backup/repository/successors.ts";
 import { countOf, sha256, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
@@ -122,7 +127,7 @@ const ofReplacement = (ends: readonly number[], newest: string): CliError =>
 /** `at` names the backup or moment exactly. */
 const notWhole = (flaws: readonly string[], at: string): CliError =>
   new CliError(
-    `this backup is not whole: ${flaws.join("; ")}; nothing was changed`,
+    `this backup is not whole: ${notesText(...flaws)}; nothing was changed`,
     `Choose another one with --at (kvorum backup list), or accept this one with --at ${at}`,
   );
 
@@ -399,5 +404,5 @@ const textOf = ({ keyspaces, users, notes }: Restored): string =>
         `${kept > 0 ? `, ${kept} already there` : ""}${expired > 0 ? `, ${expired} expired` : ""}`,
     ),
     ...(users.length > 0 ? [`users restored: ${users.join(", ")}`] : []),
-    ...notes.map((note) => `note: ${note}`),
+    ...notes.map((note) => `note: ${notesText(note)}`),
   ].join("\n");

@@ -401,23 +401,26 @@ function addChange(keyspace: Command, context: CliContext): void {
   addHelp(takeOver, [["kvorum keyspace take-over carts", ""]]);
 
   const reopen = command(keyspace, "reopen <name>")
-    .description("Give up an interrupted restore: clients may use the keys that have arrived.")
+    .description("Give up an interrupted restore or deletion: clients may use the keys as they are.")
     .option(...URL_OPTION)
     .action(async (name: string, flags: UrlFlag) => {
       const { url, status } = await reachCurrent(flags.url, context);
       if (status.restoring?.includes(name) !== true)
-        throw usage(`no restore has closed keys of ${name}`, "`kvorum doctor` names those that have.");
+        throw usage(
+          `no restore or deletion has closed keys of ${name}`,
+          "`kvorum doctor` names those that have.",
+        );
       await withCluster([url], (cluster) => cluster.open([{ keyspace: name, prefix: "" }])).catch(
         (error: unknown) => {
           throw failureOf(error);
         },
       );
-      context.stdout.write(
-        okLine(context.style, `keyspace ${name} is open, and may lack keys of its backup`),
-      );
+      const patterns = status.restoringPatterns?.filter(({ keyspace }) => keyspace === name) ?? [];
+      const isDeletion = patterns.length > 0 && patterns.every((each) => each.isDeletion);
+      const caveat = isDeletion ? "may hold partly deleted objects" : "may lack keys of its backup";
+      context.stdout.write(okLine(context.style, `keyspace ${name} is open, and ${caveat}`));
       const others = status.restoring.filter((each) => each !== name);
-      if (others.length > 0)
-        context.stderr.write(`note: a restore is still unfinished in ${others.join(", ")}\n`);
+      if (others.length > 0) context.stderr.write(`note: keys are still closed in ${others.join(", ")}\n`);
     });
   addHelp(reopen, [["kvorum keyspace reopen carts", ""]]);
 

@@ -321,8 +321,8 @@ export async function runExport(
   );
   if (restoring !== undefined)
     throw new CliError(
-      `${restoring} is being restored, so the export could lack keys`,
-      "Finish the restore first, or name another keyspace with --keyspace.",
+      `a restore or a deletion in ${restoring} is unfinished, so the export could lack keys`,
+      "Finish it first (kvorum doctor), or name another keyspace with --keyspace.",
     );
   const hidden = cluster.db === 0 ? await hiddenKeys(cluster, flags) : new Map<string, number>();
   const counts = [...hidden].map(([name, keys]) => `${plural(keys, "key")} of default that ${name} hides`);

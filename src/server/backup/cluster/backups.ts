@@ -299,7 +299,7 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
     const { catalog } = accessOf(this.#holder.node);
     const { keyspace } = shard;
     if (wasRestoring(catalog, keyspace, before.version) && !wasRestoring(before, keyspace, before.version))
-      throw new Interruption(`a restore of ${keyspace} has begun`);
+      throw new Interruption(`a restore or a deletion in ${keyspace} has begun`);
   }
 
   /** Orders the reachable replicas: a complete one first, preferably the local one, or one that does not lag. */

@@ -13,6 +13,13 @@ export const halfRestoredNote: NoteOf = (keyspace) => `${keyspace} was being res
 export const incompleteNote: NoteOf = (keyspace) =>
   `${keyspace} had only a part of the keys that were being restored`;
 
+/** Notes as people read them. The stored words are the same for a deletion of objects as for a restore. */
+export const notesText = (...notes: readonly string[]): string =>
+  notes
+    .join("; ")
+    .replaceAll("was being restored", "had an unfinished restore or deletion")
+    .replaceAll("were being restored", "were being restored or deleted");
+
 export const damageNote: NoteOf = (keyspace) => `${keyspace} had keys that were closed as damaged`;
 
 /** What was found out after a backup was stored. Each is an empty file `ID.MARK` beside the backups. */

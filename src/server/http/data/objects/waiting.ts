@@ -22,8 +22,11 @@ import {
   WAITING_PREFIX,
 } from "../../../../api/objects/waiting.ts";
 import * as directoryCalls from "../../../../api/types/directory/calls.ts";
+import type { ErrorCode } from "../../../../core/errors.ts";
+import { reasonOfRefusal } from "../../../../core/reasons.ts";
 import { compileGlob } from "../../../../data/engine/arguments/glob.ts";
 import { binaryOf } from "../../../backup/selection.ts";
+import { HttpProblem } from "../../problems.ts";
 import { storedTimers } from "./activity.ts";
 import { parsed } from "./owner.ts";
 import { receiversOf, records } from "./schedule.ts";
@@ -206,7 +209,15 @@ async function readObject(
   });
 }
 
-/** Leaves out the objects in which nothing waits. */
+/** A restore or a deletion of one tenant must not hide the work of others. The status reports closed objects. */
+function nullIfClosed(error: unknown): null {
+  if (!(error instanceof HttpProblem)) throw error;
+  const { code, message } = error.body.error;
+  if (reasonOfRefusal({ code: code as ErrorCode, message }) === "closed") return null;
+  throw error;
+}
+
+/** Leaves out the objects in which nothing waits, and closed ones. */
 export async function waitingAmong(
   keys: Keys,
   names: readonly string[],
@@ -217,7 +228,7 @@ export async function waitingAmong(
   for (let at = 0; at < names.length; at += OBJECTS_AT_ONCE) {
     const some = names
       .slice(at, at + OBJECTS_AT_ONCE)
-      .map((name) => unlessMalformed(readObject(keys, name, now, filter)));
+      .map((name) => unlessMalformed(readObject(keys, name, now, filter)).catch(nullIfClosed));
     for (const object of await Promise.all(some)) if (object !== null) found.push(object);
   }
   return found.sort((a, b) => a.since - b.since);
