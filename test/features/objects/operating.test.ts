@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PassThrough } from "node:stream";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { crashesKey, type Suspect } from "../../../src/api/objects/crashes.ts";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
@@ -684,6 +685,14 @@ test("objects are deleted by name with the role `write`, and by a pattern with `
     ["root", ["--match", "roles-gone:*"]],
   ] as const)
     expect((await remove(user, ...words, "--yes")).code).not.toBe(0);
+  const stdin = Object.assign(new PassThrough(), { isTTY: true });
+  const env = { KVORUM_URL: httpUrl(), KVORUM_USER: "root", KVORUM_PASSWORD: PASSWORD };
+  const terminal = fakeProcess({ env, stdin, isTTY: true });
+  const asking = terminal.run("object", "delete", ...match);
+  await expect.poll(terminal.err).toContain("[y/N]");
+  terminal.signal("SIGINT");
+  expect(await asking).toBe(1);
+  expect(terminal.err()).toMatch(/interrupted.*Nothing was deleted/s);
   expect(await left()).toEqual([4, 4]);
 
   expect(await remove("writer", ...named, "--yes")).toMatchObject({ code: 0, out: "deleted 2 objects\n" });

@@ -48,8 +48,13 @@ export function deleteObjects(
   return deleteNamed([...new Set(names)], flags, context);
 }
 
-async function confirm(what: string, { yes }: DeleteFlags, context: CliContext): Promise<void> {
-  if (yes !== true && !(await isConfirmed(context, `Delete ${what}? This cannot be undone.`)))
+async function confirm(
+  what: string,
+  { yes }: DeleteFlags,
+  context: CliContext,
+  signal?: AbortSignal,
+): Promise<void> {
+  if (yes !== true && !(await isConfirmed(context, `Delete ${what}? This cannot be undone.`, signal)))
     throw usage(`this would delete ${what}, and cannot be undone`, "Add --yes to do it.");
 }
 
@@ -123,6 +128,7 @@ async function deleteMatching(
     session.onProgress(task);
     return sleep(duration, undefined, { signal: session.signal });
   };
+  let ifInterrupted = "Nothing was deleted.";
   // Unlike that of the session, this client reports a missing role at once.
   await withCluster([reached.url], async (cluster) => {
     const deletion = new Deletion(cluster, patterns.map(binaryOf), session);
@@ -137,7 +143,9 @@ async function deleteMatching(
     }
     const rest =
       continued.length > 0 ? ` and what an interrupted run has left in ${continued.join(", ")}` : "";
-    await confirm(plural(count, "object") + rest, flags, context);
+    await confirm(plural(count, "object") + rest, flags, context, session.signal);
+    session.signal.throwIfAborted();
+    ifInterrupted = "The objects are deleted. Repeat this command to check that none has come back.";
     try {
       await deletion.run(() => {
         session.warn(
@@ -157,6 +165,10 @@ async function deleteMatching(
     session.say(
       flags.json ? JSON.stringify({ deleted: count }) : `deleted ${plural(count, "object")}${rest}`,
     );
+  }).catch((error: unknown) => {
+    throw session.signal.aborted && !(error instanceof CliError)
+      ? new CliError("interrupted", ifInterrupted)
+      : error;
   });
 }
 
