@@ -359,12 +359,16 @@ class Wallet {
   holds = new Map<string, number>();
   settled = table<number>();
 
-  reserve(id: string, cents: number) {
+  reserve(id: string, cents: number, until: number) {
     this.release(id);
     const held = [...this.holds.values()].reduce((sum, each) => sum + each, 0);
     if (cents > this.balance - held) throw new PublicError("Not enough money.");
+    this.hold(id, cents, until);
+  }
+
+  hold(id: string, cents: number, until: number) {
     this.holds.set(id, cents);
-    servedContext().timers.set(id, { after: 60 * 60_000, method: "release", args: [id] });
+    servedContext().timers.set(id, { at: until, method: "release", args: [id] });
   }
 
   async settle(id: string, cents: number) {
@@ -381,13 +385,16 @@ class Wallet {
 
 class Rental {
   wallet = "";
+  heldUntil = 0;
   cents: number | null = null;
 
   async begin(wallet: string) {
     const { db, name } = servedContext();
     if (this.wallet) throw new PublicError("This rental has begun.");
-    await db.wallets.get(wallet).call.reserve(name, 500);
+    const until = context().now + 60 * 60_000;
+    await db.wallets.get(wallet).call.reserve(name, 500, until);
     this.wallet = wallet;
+    this.heldUntil = until;
   }
 
   end(cents: number) {
@@ -399,6 +406,7 @@ class Rental {
   report() {
     const { db, name, send } = servedContext();
     if (this.cents !== null) send(db.wallets, this.wallet).settle(name, this.cents);
+    else if (this.heldUntil > context().now) send(db.wallets, this.wallet).hold(name, 500, this.heldUntil);
   }
 }
 
@@ -440,13 +448,16 @@ test("racing rentals hold no more than the wallet has, pay once, and an abandone
     });
     const left = 500 * TURNS - 100 * (TURNS - 2);
     await has(`${left} with 1 held`);
-    await fastForward(61 * 60_000);
+    // A report does not prolong a hold.
+    await fastForward(30 * 60_000);
+    await db.rentals.get(begun.at(-1)!).call.report();
+    await fastForward(31 * 60_000);
     await has(`${left} with 0 held`);
     await db.rentals.get(begun.at(-1)!).call.end(7);
     await has(`${left - 7} with 0 held`);
   }));
 
-test("under faults, a restored wallet gets each settlement once, and a restored rental can end again", () =>
+test("under faults, a restored wallet gets its holds back and each settlement once, and a restored rental can end again", () =>
   simulateOperations({ keyspaces: renting, seeds }, async ({ db, deploy, backUp, until, sleep }) => {
     const onError = () => {};
     await deploy(renting, (own) =>
@@ -464,7 +475,8 @@ test("under faults, a restored wallet gets each settlement once, and a restored 
     await rental("spanning").end(20);
     await rental("late").begin("ada");
     await rental("late").end(300);
-    await has("4679 with 1 held");
+    await rental("running").begin("ada");
+    await has("4679 with 2 held");
     // A settlement whose receipt is still on its way would reach the restored wallet by itself.
     for (const name of ["spanning", "late"])
       await until(`${name} has its receipt`, () => rental(name).isIdle());
@@ -472,11 +484,11 @@ test("under faults, a restored wallet gets each settlement once, and a restored 
     await has("4999 with 2 held");
     for (let round = 0; round < 2; round++)
       for await (const name of db.rentals.list()) await rental(name).report();
-    await has("4679 with 1 held");
+    await has("4679 with 2 held");
 
     await restore({ object: ["rentals:spanning"] });
     await rental("spanning").end(50);
-    await has("4649 with 1 held");
+    await has("4649 with 2 held");
     await sleep(15_000);
-    expect(await wallet.read()).toBe("4649 with 1 held");
+    expect(await wallet.read()).toBe("4649 with 2 held");
   }));

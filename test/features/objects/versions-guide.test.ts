@@ -2,6 +2,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { type Database, served, table } from "../../../src/entries/client.ts";
 import { connect, createNode, type ServedOf } from "../../../src/entries/index.ts";
@@ -95,7 +96,7 @@ test("every TypeScript block of the guide is in this file", () => {
   const plain = (code: string): string => code.replace(/\s+/g, " ").trim();
   const here = plain(readFileSync(import.meta.filename, "utf8"));
   const blocks = blocksOf(GUIDE).filter(({ language }) => language === "ts");
-  expect(blocks).toHaveLength(3);
+  expect(blocks).toHaveLength(4);
   for (const { code } of blocks) expect(here).toContain(plain(code));
 });
 
@@ -109,7 +110,7 @@ test.each([false, true])(
       withdrawals = 0;
       sessions = table<{ wh: number }>();
 
-      add(wh: number): void {
+      add({ wh }: { wh: number }): void {
         this.withdrawals++;
         this.sessions.add({ wh });
       }
@@ -150,13 +151,14 @@ test.each([false, true])(
           2: null,
           3: ({ retractions = 0, ...others }) => ({ withdrawals: retractions, ...others }),
         },
+        schemas: { add: z.tuple([z.object({ wh: z.number() })]) },
       }),
     };
     const options = { keyspaces: first, seeds, ...(!hasFaults && { faults: [] }) };
     return simulateOperations(options, async ({ db, connect: client, deploy, sleep }) => {
       await deploy(first, async (own) => [await own.polls.serve({ onError })]);
       for (const name of ["touched", "untouched"])
-        for (const wh of [1234, 5678]) await db.polls.get(name).call.add(wh);
+        for (const wh of [1234, 5678]) await db.polls.get(name).call.add({ wh });
       await deploy(canary, async (own) => [await own.polls.serve({ onError })]);
       await (await client({ keyspaces: canary })).polls.get("touched").call.touch();
       const deployed = new AbortController();
@@ -169,11 +171,13 @@ test.each([false, true])(
         deploy(reverse, async (own) => [await own.polls.serve({ onError })]).then(() => deployed.abort()),
       ]);
 
+      // A caller of version 1.
+      await db.polls.get("untouched").call.add({ wh: 9 });
       const { polls } = await client({ keyspaces: reverse });
       expect((await polls.upgrade()).failed).toEqual([]);
       expect([await polls.get("touched").call.read(), await polls.get("untouched").call.read()]).toEqual([
         { withdrawals: 11, rows: [{ wh: 1000 }, { wh: 6000 }] },
-        { withdrawals: 2, rows: [{ wh: 1234 }, { wh: 5678 }] },
+        { withdrawals: 3, rows: [{ wh: 1234 }, { wh: 5678 }, { wh: 9 }] },
       ]);
     });
   },
