@@ -35,7 +35,6 @@ test("no recipe is added without a test of two callers, a drain and a kill", () 
     "docs/guides/streams.md Order", // undoing-guide.test.ts
     "docs/guides/tables.md Channel", // tables-guide.test.ts
     "docs/guides/tables.md copyAgain", // tables-guide.test.ts
-    "docs/guides/tenants.md publish", // tenants-guide.test.ts
     "docs/guides/testing.md Seat",
     "docs/guides/timers-and-messages.md Account",
     "docs/guides/timers-and-messages.md Cart",
