@@ -142,7 +142,7 @@ export interface Progress {
   readonly alarm: Alarm | null;
   /** No call has changed the object since it was created or erased. Its hash expires. */
   readonly isBlank: boolean;
-  /** In the place of `isBlank`, while messages keep the hash of such an object from expiring. */
+  /** In the place of `isBlank`, while messages or rows keep the hash of such an object from expiring. */
   readonly isKept?: true | undefined;
   /** No named timer is due before, and waiting messages are taken up by then. */
   readonly wake?: Wake | undefined;

@@ -112,6 +112,9 @@ test("after a deletion without servers, the doctor, the console and a metric tel
   await expect.poll(problems).not.toContain("list-incomplete");
   expect(await offline()).toEqual(["other/1"]);
 
+  const deletion = await kvorum("object", "delete", "--match", "sites:*", "--yes", "--wait", "0s");
+  expect(deletion).toMatch(/rows\s+of\s+lists\s+have\s+created\s+1\s+object\s+anew/);
+
   await Promise.all([next.drain(), sites.drain()]);
   await kvorum("keyspace", "drop", "sites", "--yes");
   await expect.poll(problems).toContain("list-incomplete");

@@ -8,6 +8,7 @@ import { KvorumError } from "../../../src/core/errors.ts";
 import { type Database, served } from "../../../src/entries/client.ts";
 import {
   build,
+  Charger,
   type Fleet,
   fleetOf,
   keyspaces,
@@ -119,3 +120,21 @@ test("an import of objects or of a list is reported until the lists are right ag
       await check(fleet, BUILDS.first.rowOf);
     }
   }));
+
+test.each([0, 3000])(
+  "the rows of an absent list come through an export %i ms later, and an import",
+  (pause) =>
+    simulateTransfers({ keyspaces, nodes: 1, seed: 1, faults: [] }, async (sim) => {
+      const fleet = await fleetOf(sim);
+      await fleet.serve(build(Charger, Site, { createdBy: ["open"] }));
+      await fleet.site("south").open();
+      await Promise.all([fleet.complete(), fleet.charger("c0").move("north")]);
+      await sim.sleep(100 + pause);
+      const file = await sim.exported("*");
+      await sim.sleep(3000);
+      await sim.imported(file);
+      expect(await sim.db.sites.exists("north")).toBe(false);
+      for (const name of SITES) await fleet.site(name).open();
+      await check(fleet, BUILDS.first.rowOf);
+    }),
+);

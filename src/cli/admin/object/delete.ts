@@ -1,5 +1,6 @@
 /** `kvorum object delete`: named objects through their owners, or all that match patterns while those are closed. */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { NodeStatus } from "../../../api/status.ts";
 import { plural } from "../../../core/text/plural.ts";
 import { formatDuration } from "../../../core/text/quantities.ts";
 import { SINCE } from "../../../core/versions.ts";
@@ -16,7 +17,7 @@ import { withProgress } from "../../shared/progress/progress.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import { encoded, orderedKeyspaces, RemoteData } from "../../shared/remote/data.ts";
 import { requireVersion } from "../../shared/remote/floor.ts";
-import type { Reached } from "../../shared/remote/http-client.ts";
+import { lookUp, type Reached } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
 import { oneLine } from "../../shared/text/printable.ts";
 import { withCluster } from "../backup/remote.ts";
@@ -31,6 +32,7 @@ export interface DeleteFlags extends ReportFlags {
 
 /** For the calls that have waited for the closed names, and are repeated once those are open. */
 const LAST_LOOK_MS = 4000;
+const LISTS_POLL_MS = 500;
 /** The route of the listing takes 256 characters. */
 const MAX_PREFIX_CHARACTERS = 128;
 const EXAMPLE = "Write it as KEYSPACE:NAME, such as --match '*:acme/*'.";
@@ -161,6 +163,8 @@ async function deleteMatching(
       );
     }
     if (matching.length > 0) await pause("checking that none comes back", Math.min(waitMs, LAST_LOOK_MS));
+    while (await areListsChecked(reached, matching))
+      await pause("waiting for the check of lists", LISTS_POLL_MS);
     await checkGone(reached, patterns, matching, session);
     session.say(
       flags.json ? JSON.stringify({ deleted: count }) : `deleted ${plural(count, "object")}${rest}`,
@@ -170,6 +174,14 @@ async function deleteMatching(
       ? new CliError("interrupted", ifInterrupted)
       : error;
   });
+}
+
+/** Whether a check is under way that sends the rows of living objects again, which may create deleted ones. */
+async function areListsChecked({ url }: Reached, matching: readonly Matching[]): Promise<boolean> {
+  const { incompleteLists = [] } = (await lookUp(url, "/v1/status?waiting=true")) as NodeStatus;
+  const isDeleted = (list: string): boolean =>
+    matching.some(({ keyspace }) => list.startsWith(`${keyspace}.`));
+  return incompleteLists.some(({ state, lists }) => state === "under-way" && lists.some(isDeleted));
 }
 
 /** Looks for messages first, since one that arrives meanwhile leaves an object. */
@@ -190,7 +202,7 @@ async function checkGone(
   const names = [...(await existing(reached, matching, session)).values()].flatMap((each) => [...each]);
   if (names.length > 0)
     throw new CliError(
-      `the objects were deleted, but calls or messages have created ${plural(names.length, "object")} anew, such as ${oneLine(names[0]!)}`,
+      `the objects were deleted, but calls, messages or rows of lists have created ${plural(names.length, "object")} anew, such as ${oneLine(names[0]!)}`,
       "`kvorum object show` lists its recent calls with their senders. Stop those, and repeat this command.",
     );
 }

@@ -328,6 +328,7 @@ export class TaskRunner {
       const { host, connections } = this.#object;
       const { loaded, scheduleRunner } = activation;
       const fields: Fields = new Map();
+      const wasAbsent = isAbsent(host.definition, loaded);
       const outcome = applied.ok ? this.#save(run, activation, applied, fields) : applied;
       run.tableDraft?.release(!outcome.ok);
       let error = outcome.ok ? null : outcome.error;
@@ -336,6 +337,7 @@ export class TaskRunner {
       if (error !== null && run.delivery !== null && foundNoObject(error))
         error = { ...error, passedBy: host.definition.createdBy! };
       const receipt = scheduleRunner.onEnded(task, run, error);
+      if (wasAbsent) loaded.isBlank = !(outcome.ok && run.creates && !run.erases);
       if (!outcome.ok && task.kind !== "call" && task.kind !== "step")
         host.report(outcome.thrown, run.name, methodOf(task));
       if (!outcome.ok) connections.onThrew(task);
@@ -373,7 +375,6 @@ export class TaskRunner {
       applied.undo();
       return failure(thrown);
     }
-    if (run.creates && !erases) loaded.isBlank = false;
     if (erases) {
       if (tables !== null && !run.hasToldListed) run.operations.push(...writesOfErasure(tables));
       tables?.erase(state, fields);

@@ -29,10 +29,6 @@ export class PlainCharger {
   beat(): void {
     this.beats++;
   }
-  openSite(): void {
-    const { db, send } = servedContext();
-    send(db.sites, this.site).open();
-  }
   retire(): void {
     servedContext().erase();
   }

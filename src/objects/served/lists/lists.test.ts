@@ -103,7 +103,7 @@ test("the latest row does not wait for its channel to close", () =>
   }));
 
 class CountingSite extends Site {
-  override chargers = table<Row>({ of: "chargers", onChange: "_count" });
+  override chargers = table<Row>({ of: "chargers", by: ["status"], onChange: "_count" });
   offline = 0;
 
   _count(_name: string, row?: Row, old?: Row): void {
@@ -123,6 +123,7 @@ test("a newer row replaces a refused one, which no discard can lose, and trigger
     const waits = [{ what: "The row for chargers of sites:north", reason: "a bad status" }];
     const reasons = async () => (await notes("a")).map(({ what, reason }) => ({ what, reason }));
     await comesTo(reasons, waits);
+    await expect(sim.db.chargers.relist()).rejects.toThrow("has not reached its list");
 
     const send = Reflect.get(RequestSender.prototype, "send");
     vi.spyOn(RequestSender.prototype, "send").mockImplementationOnce(function (
@@ -344,21 +345,33 @@ test("a list that is deleted right after its objects stays deleted", () =>
     expect([exist, await records("a", MESSAGE_PREFIX)]).toEqual([[false, false], []]);
   }));
 
-test("a list with createdBy takes no row until it is opened, and takes removals without coming back", () =>
-  play(async ({ serve, charger, site, lists, sim, notes, comesTo, records, complete }) => {
-    await serve(build(Charger, Site, { createdBy: ["open"] }));
-    await Promise.all([charger("a").move("north"), charger("b").move("north")]);
-    await comesTo(async () => (await notes("a"))[0]?.reason.includes("does not exist"), true);
-    await expect(sim.db.chargers.relist()).rejects.toThrow("has not reached its list");
-    await charger("a").openSite();
-    await sim.sleep(2000);
-    await lists("north", { a: IDLE, b: IDLE });
+test("an absent object keeps the rows of its lists and their totals, and only createdBy creates it", () =>
+  play(async ({ serve, charger, site, lists, sim, notes, complete, errors, readKey }) => {
+    await serve(build(Charger, CountingSite, { createdBy: ["open"] }));
+    const north = site("north") as unknown as CountingSite;
+    await Promise.all([
+      charger("a").move("north"),
+      charger("a").report("offline"),
+      charger("b").move("typo"),
+    ]);
+    await sim.db.chargers.relist();
+    await sim.sleep(5000);
+    await sim.fastForward(3_600_000);
+    await expect(site("north").rows()).rejects.toMatchObject({ code: "no-object" });
+    await charger("b").move("north");
+    await site("north").open();
+    await lists("north", { a: { status: "offline" }, b: IDLE });
+    expect([await north.total(), await notes("a")]).toEqual([1, []]);
 
     await sim.db.sites.delete("north");
-    await Promise.all([charger("a").retire(), charger("b").retire()]);
-    await comesTo(() => records("a", MESSAGE_PREFIX), []);
-    await complete();
-    await expect(site("north").rows()).rejects.toMatchObject({ code: "no-object" });
+    await Promise.all([sim.sleep(5000), complete()]);
+    expect(await sim.db.sites.exists("north")).toBe(false);
+    await site("north").open();
+    expect([await site("north").having("idle"), await north.total()]).toEqual([["b"], 1]);
+    await sim.fastForward(3_600_000);
+    await sim.sleep(5000);
+    expect(await readKey("sites", servedKey("typo"), servedSummary())).toBeNull();
+    expect(errors.filter((error) => /row/.test(error))).toEqual([]);
   }));
 
 class MeddlingSite extends Site {

@@ -1,6 +1,5 @@
 /** The messages that an object has sent, until their receivers have run them (../schedule/SPEC.md). */
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
-import { tableOfRows } from "../../classes/listed.ts";
 import type { Encoded } from "../../classes/receiver.ts";
 import { type ErrorRecord, foundNoObject } from "../../state/errors.ts";
 import { withoutFrames } from "../../state/calls/frames.ts";
@@ -158,9 +157,8 @@ export class SentMessages {
   /** The first message was refused, and no later one has run. All get new numbers, so the channel closes. */
   hold(channel: Channel, error: ErrorRecord, now: number): void {
     const failures = (channel.hold?.failures ?? 0) + 1;
-    // A message was meant for the object of its time, and must not run in a later one unasked. A row is right in any.
-    const isOutdated = foundNoObject(error) && tableOfRows(channel.waiting[0]!.method) === null;
-    const until = error.hasWritten || isOutdated ? BY_HAND : now + delayAfter(failures, RETRIES);
+    // A message was meant for the object of its time, and must not run in a later one unasked.
+    const until = error.hasWritten || foundNoObject(error) ? BY_HAND : now + delayAfter(failures, RETRIES);
     channel.hold = { id: channel.waiting[0]!.id, error: withoutFrames(error), failures, until };
     channel.isClosed = true;
     this.#save(channel);

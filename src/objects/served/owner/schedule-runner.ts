@@ -14,7 +14,6 @@ import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
 import { arrivingRow, storeRow } from "../lists/receiving.ts";
 import { rowsOf } from "../lists/rows.ts";
 import { doubtLists, listOfMessage, onListErased, sendRows } from "../lists/sending.ts";
-import { checkExists } from "./existence.ts";
 import { MAX_TIMERS_MS } from "./order.ts";
 import { Run, type RunHost } from "./run.ts";
 import { type CallTask, event, type ObjectHost, type Task } from "./tasks.ts";
@@ -162,7 +161,6 @@ export class ScheduleRunner implements SendingObject {
       }
       const row = arrivingRow(this.host, this.#object.tables, run.delivery);
       if (row !== null) {
-        if (row.text !== null) checkExists(this.host, this.#loaded, this.name, method);
         storeRow(run.tableDraft, row);
         return { method, args: null };
       }

@@ -45,6 +45,10 @@ export function storedClaim(stored: StoredFields): Claim | null {
   throw new KvorumError("invalid-value", "Its key holds a hash that is not a served object.");
 }
 
+/** A blank object has rows that its triggers have yet to see go, or with `createdBy` those of its lists. */
+const hasRows = (stored: StoredTables | undefined): boolean =>
+  stored !== undefined && (stored.backlog !== undefined || stored.tables.some(({ rows }) => rows > 0));
+
 export class LoadedState {
   state: ObjectState;
   calls: number;
@@ -164,8 +168,7 @@ export class LoadedState {
   get progress(): Progress {
     const { calls, schedule } = this;
     const hasVisitors = Boolean(this.sockets?.size) || this.replies.openVisits > 0;
-    const isKept =
-      (this.isBlank && (schedule?.isKept || hasVisitors || this.tables?.backlog !== undefined)) || undefined;
+    const isKept = (this.isBlank && (schedule?.isKept || hasVisitors || hasRows(this.tables))) || undefined;
     return {
       calls,
       size: this.#size,
