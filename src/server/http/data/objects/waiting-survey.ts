@@ -73,8 +73,8 @@ async function listsOf(node: SurveyedNode, keyspace: string): Promise<Incomplete
       ? staleKeys(node, name)(key)(call)
       : call.decode(null);
   // An absent key has an odd version, and this read of it does not count among the misses of a cache.
-  if ((await read(keyspace, LISTS_KEY, keyCalls.version())) % 2 === 1) return null;
-  return unlessMalformed(incompleteLists(read, keyspace));
+  const version = (await unlessMalformed(read(keyspace, LISTS_KEY, keyCalls.version()))) ?? 1;
+  return version % 2 === 1 ? null : unlessMalformed(incompleteLists(read, keyspace));
 }
 
 /** Leaves out the keyspaces in which nothing waits. */
