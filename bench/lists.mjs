@@ -31,6 +31,8 @@ const flags = readFlags({
 });
 /** So many objects are called all the time, and stay loaded. */
 const BUSY = Math.min(1000, flags.objects);
+/** A little more than the default of `idle`. */
+const IDLE_MS = 65_000;
 const SAMPLES = unlessSmoke(300, 3);
 
 class Charger {
@@ -145,6 +147,8 @@ async function growTo(from, to) {
 const tenth = Math.ceil(flags.objects / 10);
 await growTo(0, tenth);
 await growTo(tenth, flags.objects);
+// Unloading the new objects would fall on the first turns.
+await sleep(unlessSmoke(IDLE_MS, 0));
 await forEachBelow(BUSY, flags.callers, (i) => install(db.unlisted, i));
 
 let changes = 0;

@@ -6,9 +6,11 @@ import { expect, test } from "vitest";
 import { simulateTransfers } from "../../../src/cli/tools/transfer/objects/simulated.testkit.ts";
 import { KvorumError } from "../../../src/core/errors.ts";
 import { type Database, served } from "../../../src/entries/client.ts";
+import { simulate } from "../../../src/entries/testing.ts";
 import {
   build,
   Charger,
+  CountingSite,
   type Fleet,
   fleetOf,
   keyspaces,
@@ -62,8 +64,10 @@ async function changes(fleet: Fleet, count: number): Promise<void> {
 async function check(fleet: Fleet, rowOf: (status: string) => Row | null): Promise<void> {
   const isQuiet = async (): Promise<boolean> => {
     if ((await fleet.incomplete()) !== null) return false;
-    const waiting = await Promise.all(CHARGERS.map((name) => fleet.records(name, "q")));
-    return waiting.flat().length === 0;
+    // A deleted site asks for its rows first.
+    const asked = await Promise.all(SITES.map((name) => fleet.records(name, "q", "sites")));
+    const sent = await Promise.all(CHARGERS.map((name) => fleet.records(name, "q")));
+    return [...asked, ...sent].flat().length === 0;
   };
   while (!(await isQuiet())) await fleet.sim.sleep(100);
   const found = await Promise.all(SITES.map((site) => fleet.site(site).rows()));
@@ -102,6 +106,33 @@ test.each(seeds(extent({ gate: 2, soak: 30 })))("seed %i: each list equals what 
       await check(fleet, running.rowOf);
     }
   }),
+);
+
+test.each(seeds(extent({ gate: 1, soak: 15 })))(
+  "seed %i: lists and totals are right as sites come and go",
+  (seed) =>
+    simulate({ keyspaces, seed, timeLimit: 1_200_000 }, async (sim) => {
+      const fleet = await fleetOf(sim);
+      const declared = build(Charger, CountingSite, { createdBy: ["open"] });
+      await Promise.all([fleet.serve(declared), fleet.serve(declared)]);
+      for (let round = 0; round < 3; round++) {
+        for (let turn = 0; turn < 4; turn++) {
+          const name = pick(SITES);
+          const act = pick<() => Promise<unknown>>([
+            () => sim.db.sites.delete(name),
+            () => fleet.site(name).open(),
+          ]);
+          await Promise.all([act(), changes(fleet, 6)]);
+        }
+        for (const name of SITES) await fleet.site(name).open();
+        await check(fleet, BUILDS.first.rowOf);
+        for (const site of SITES.map(fleet.site))
+          await fleet.comesTo(
+            async () => (site as unknown as CountingSite).total(),
+            (await site.having("offline")).length,
+          );
+      }
+    }),
 );
 
 test("an import of objects or of a list is reported until the lists are right again", () =>

@@ -23,7 +23,7 @@ import { endingsOwed, Erasure } from "../owner/erasure.ts";
 import { filledLists, tellListed, writesOfErasure } from "../lists/erasing.ts";
 import type { List } from "../lists/rows.ts";
 import { doubtLists } from "../lists/sending.ts";
-import { checkExists, checkStaysErased, isAbsent } from "../owner/existence.ts";
+import { checkExists, checkStaysErased, isAbsent, methodsOfAbsent } from "../owner/existence.ts";
 import { Run } from "../owner/run.ts";
 import { type CallTask, checkCall, methodOf, type Task } from "../owner/tasks.ts";
 import { actOn } from "./retries.ts";
@@ -335,9 +335,10 @@ export class TaskRunner {
       if (!outcome.ok && run.delivery !== null) error = withFrames(outcome.error, outcome.thrown);
       if (error !== null && run.directWriteCount > 0) error = { ...error, hasWritten: true };
       if (error !== null && run.delivery !== null && foundNoObject(error))
-        error = { ...error, passedBy: host.definition.createdBy! };
+        error = { ...error, passedBy: methodsOfAbsent(host.definition) };
       const receipt = scheduleRunner.onEnded(task, run, error);
       if (wasAbsent) loaded.isBlank = !(outcome.ok && run.creates && !run.erases);
+      if (wasAbsent && !loaded.isBlank) activation.tables?.onCreated(fields);
       if (!outcome.ok && task.kind !== "call" && task.kind !== "step")
         host.report(outcome.thrown, run.name, methodOf(task));
       if (!outcome.ok) connections.onThrew(task);

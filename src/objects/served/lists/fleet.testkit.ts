@@ -66,6 +66,19 @@ export class Site extends PlainSite {
   }
 }
 
+export class CountingSite extends Site {
+  override chargers = table<Row>({ of: "chargers", by: ["status"], onChange: "_count" });
+  offline = 0;
+
+  _count(_name: string, row?: Row, old?: Row): void {
+    if (row?.status === "bad") throw new Error("a bad status");
+    this.offline += Number(row?.status === "offline") - Number(old?.status === "offline");
+  }
+  total(): number {
+    return this.offline;
+  }
+}
+
 export const listed = { _listing: "sites.chargers" } as const;
 
 export const build = (Class = Charger, SiteClass = Site, siteOptions: ServedOptions<Site> = {}) => ({
@@ -111,10 +124,10 @@ export async function fleetOf(sim: Simulation<typeof keyspaces>) {
         process: server,
       };
     },
-    /** The records of a charger's hash whose fields begin with this letter. */
-    async records<T>(name: string, letter: string): Promise<T[]> {
+    /** The records of an object's hash whose fields begin with this letter. */
+    async records<T>(name: string, letter: string, keyspace = "chargers"): Promise<T[]> {
       const range = fieldRange({ from: letter, to: `${letter}~` }, 1000);
-      const { fields } = await readKey("chargers", servedKey(name), range);
+      const { fields } = await readKey(keyspace, servedKey(name), range);
       return fields.map(([, value]) => JSON.parse(textOf(value)) as T);
     },
     notes: (name: string): Promise<Waiting[]> => fleet.records<Waiting>(name, WAITING_PREFIX),

@@ -16,6 +16,7 @@ import { SentMessages } from "../messaging/sent.ts";
 import {
   build,
   Charger,
+  CountingSite,
   type Fleet,
   fleetOf,
   keyspaces,
@@ -101,19 +102,6 @@ test("the latest row does not wait for its channel to close", () =>
     await sim.sleep(300);
     expect(await site("north").rows()).toEqual({ a: { status: "two" } });
   }));
-
-class CountingSite extends Site {
-  override chargers = table<Row>({ of: "chargers", by: ["status"], onChange: "_count" });
-  offline = 0;
-
-  _count(_name: string, row?: Row, old?: Row): void {
-    if (row?.status === "bad") throw new Error("a bad status");
-    this.offline += Number(row?.status === "offline") - Number(old?.status === "offline");
-  }
-  total(): number {
-    return this.offline;
-  }
-}
 
 test("a newer row replaces a refused one, which no discard can lose, and triggers see each", () =>
   play(async ({ serve, charger, site, lists, notes, comesTo, records, sim }) => {
@@ -361,17 +349,76 @@ test("an absent object keeps the rows of its lists and their totals, and only cr
     await charger("b").move("north");
     await site("north").open();
     await lists("north", { a: { status: "offline" }, b: IDLE });
+    await sim.sleep(1000);
     expect([await north.total(), await notes("a")]).toEqual([1, []]);
 
     await sim.db.sites.delete("north");
     await Promise.all([sim.sleep(5000), complete()]);
     expect(await sim.db.sites.exists("north")).toBe(false);
     await site("north").open();
+    await sim.sleep(1000);
     expect([await site("north").having("idle"), await north.total()]).toEqual([["b"], 1]);
     await sim.fastForward(3_600_000);
     await sim.sleep(5000);
     expect(await readKey("sites", servedKey("typo"), servedSummary())).toBeNull();
     expect(errors.filter((error) => /row/.test(error))).toEqual([]);
+  }));
+
+const triggered: string[] = [];
+
+class VerifiedSite extends Site {
+  override chargers = table<Row>({ of: "chargers", onChange: "_note" });
+  isVerified = false;
+
+  _note(name: string, row?: Row, old?: Row): void {
+    triggered.push(`${name}: ${old?.status} to ${row?.status}`);
+  }
+  verified(): boolean {
+    return this.isVerified;
+  }
+}
+
+test("neither a trigger nor a step runs in an absent object, and the trigger then gets each row once", () =>
+  play(async ({ serve, charger, site, sim }) => {
+    triggered.length = 0;
+    const first = await serve(build(Charger, VerifiedSite, { createdBy: ["open"] }));
+    await charger("a").move("north");
+    await sim.sleep(5000);
+    await first.drain();
+    const migrations = { 2: (old: object) => ({ ...old, isVerified: true }) };
+    await serve(build(Charger, VerifiedSite, { createdBy: ["open"], version: 2, migrations }));
+    await charger("a").report("busy");
+    await sim.sleep(5000);
+    expect(triggered).toEqual([]);
+    await site("north").open();
+    await sim.sleep(1000);
+    expect(await (site("north") as unknown as VerifiedSite).verified()).toBe(false);
+    await charger("a").report("idle");
+    await sim.sleep(1000);
+    await sim.db.sites.delete("north");
+    await sim.sleep(10_000);
+    expect(triggered).toEqual(["a: undefined to busy", "a: busy to idle", "a: idle to undefined"]);
+    await site("north").open();
+    await sim.sleep(1000);
+    expect(triggered.slice(3)).toEqual(["a: undefined to idle"]);
+  }));
+
+class TellingCharger extends Charger {
+  tell(): void {
+    const { db, send } = servedContext();
+    send(db.sites, this.site).having("idle");
+  }
+}
+
+test("a row passes a message that its absent list has refused", () =>
+  play(async ({ serve, charger, site, sim, lists, notes }) => {
+    await serve(build(TellingCharger, Site, { createdBy: ["open"] }));
+    await charger("a").move("north");
+    await (charger("a") as unknown as { tell(): Promise<void> }).tell();
+    await sim.sleep(5000);
+    await Promise.all([charger("a").report("busy"), site("north").open()]);
+    await lists("north", { a: { status: "busy" } });
+    expect(await notes("a")).toMatchObject([{ method: "having", cause: "refused" }]);
   }));
 
 class MeddlingSite extends Site {

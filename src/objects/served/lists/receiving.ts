@@ -34,8 +34,13 @@ export function arrivingRow(
 export const lacksList = (Class: string, table: string, keyspace: string): string =>
   `${Class} has no list ${table} for the objects of ${keyspace}. Declare it as ${table} = table({ of: "${keyspace}" }).`;
 
-export function storeRow(draft: TableDraft | null, { table, key, text, isList }: ArrivingRow): void {
+export function storeRow(
+  draft: TableDraft | null,
+  { table, key, text, isList }: ArrivingRow,
+  isAbsent: boolean,
+): void {
   if (!isList) return;
+  draft!.triggers.isOff = isAbsent;
   if (text === null) draft!.put(table, key, undefined, "delete");
   else draft!.put(table, key, decodeValue(text, draft!.tables.backend.definition.classes), "set");
 }

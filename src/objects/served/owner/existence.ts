@@ -1,6 +1,7 @@
 /** The option `createdBy`: an object that none of those methods has created runs no other (../SPEC.md, "Existence"). */
 import { KvorumError } from "../../../core/errors.ts";
 import type { Definition } from "../../classes/definition.ts";
+import { rowMethod } from "../../classes/listed.ts";
 import { refusal } from "../../state/errors.ts";
 import type { Backend } from "../base/backend.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -8,6 +9,12 @@ import type { Run } from "./run.ts";
 
 export const isAbsent = ({ createdBy }: Definition, { isBlank }: LoadedState): boolean =>
   createdBy !== null && isBlank;
+
+/** Those of the messages that an absent object takes. */
+export const methodsOfAbsent = ({ createdBy, declared }: Definition): string[] => [
+  ...createdBy!,
+  ...Array.from(declared?.lists.keys() ?? [], rowMethod),
+];
 
 /** Throws `no-object` unless the object exists, or the method creates it. */
 export function checkExists(host: Backend, loaded: LoadedState, name: string, method: string): void {

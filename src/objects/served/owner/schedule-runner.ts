@@ -14,6 +14,7 @@ import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
 import { arrivingRow, storeRow } from "../lists/receiving.ts";
 import { rowsOf } from "../lists/rows.ts";
 import { doubtLists, listOfMessage, onListErased, sendRows } from "../lists/sending.ts";
+import { isAbsent } from "./existence.ts";
 import { MAX_TIMERS_MS } from "./order.ts";
 import { Run, type RunHost } from "./run.ts";
 import { type CallTask, event, type ObjectHost, type Task } from "./tasks.ts";
@@ -161,7 +162,7 @@ export class ScheduleRunner implements SendingObject {
       }
       const row = arrivingRow(this.host, this.#object.tables, run.delivery);
       if (row !== null) {
-        storeRow(run.tableDraft, row);
+        storeRow(run.tableDraft, row, isAbsent(this.host.definition, this.#loaded));
         return { method, args: null };
       }
       definition.checkMethod(method);

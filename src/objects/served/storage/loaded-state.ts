@@ -4,6 +4,7 @@ import {
   type Claim,
   CLAIM_FIELD,
   claimOf,
+  isDeleted,
   type Progress,
   PROGRESS_FIELD,
   progressOf,
@@ -93,7 +94,12 @@ export class LoadedState {
     const { snapshot: text, pieces, patches } = storedState(stored);
     const state = await ObjectState.restoreInSlices(definition, name, text, patches.map(textOf), pause);
     const { isCurrent } = state;
-    const current = await migrated(backend, name, state, progressOf(stored.get(PROGRESS_FIELD)!).tables);
+    const progress = progressOf(stored.get(PROGRESS_FIELD)!);
+    const isAbsent = definition.createdBy !== null && isDeleted(progress);
+    // The steps are for objects that were created. Only the backlog of an erased one has to follow them.
+    const beginsAnew = isAbsent && !isCurrent && progress.tables?.backlog === undefined;
+    const old = beginsAnew ? ObjectState.create(definition, name) : state;
+    const current = await migrated(backend, name, old, progress.tables, isAbsent);
     const hasDropped = current.state.dropTransientFields();
     const loaded = new LoadedState(backend, stored, current.state);
     loaded.wasMigrated = !isCurrent || hasDropped;

@@ -43,6 +43,7 @@ export async function migrated(
   object: string,
   old: ObjectState,
   stored: StoredTables | undefined,
+  isAbsent: boolean,
 ): Promise<Migrated> {
   const { version } = backend.definition;
   const pause = (): Promise<void> => backend.caller.driver.sleep(1);
@@ -107,7 +108,7 @@ export async function migrated(
       await pause();
     }
   }
-  redeclareTriggers(tables, declared, backend, old.version < version);
+  redeclareTriggers(tables, declared, backend, { isNewVersion: old.version < version, isAbsent });
   return { state, tables: stored === undefined && imported.length === 0 ? undefined : tables, imported };
 }
 

@@ -7,6 +7,7 @@ import type { LoadedState } from "../../storage/loaded-state.ts";
 import type { Contents } from "../../../state/originals/contents.ts";
 import type { RowHome } from "../../../state/originals/released.ts";
 import type { Triggers } from "../../tables/triggers/draft.ts";
+import { attach } from "../../tables/triggers/backlog.ts";
 import { eraseTables } from "../../tables/triggers/erased-state.ts";
 import { copyOf } from "../../tables/catalog.ts";
 import type { TableDraft } from "../../tables/draft.ts";
@@ -90,6 +91,19 @@ export class ObjectTables {
       this.triggers.resume();
     }
     this.triggers.hold(triggers.held);
+  }
+
+  /** The rows that its lists have got while it was absent join the backlog of their triggers. */
+  onCreated(fields: Fields): void {
+    const stored = copyOf(this.revisions.latest.stored);
+    const lacking = stored.tables.filter(
+      ({ name, trigger }) => !trigger && this.declared.get(name)?.onChange,
+    );
+    if (lacking.length === 0) return;
+    for (const table of lacking) attach(stored, table, this.declared.get(table.name)!.onChange!, true);
+    this.revisions.append(stored, [], fields);
+    this.#loaded.raiseFormat(fields);
+    this.triggers.resume();
   }
 
   erase(state: ObjectState, fields: Fields): void {

@@ -69,7 +69,7 @@ export function redeclareTriggers(
   stored: StoredTables,
   declared: ReadonlyMap<string, TableDeclaration>,
   backend: Backend,
-  isNewVersion: boolean,
+  { isNewVersion, isAbsent }: { readonly isNewVersion: boolean; readonly isAbsent: boolean },
 ): void {
   for (const backlog of stored.backlog ?? []) {
     const declaration = declared.get(backlog.table);
@@ -81,7 +81,7 @@ export function redeclareTriggers(
     if (isNewVersion && !isUndeclared && !canPass(backlog, declared, backend)) endBacklog(stored, backlog);
   }
   // A table that the class lacks keeps its trigger with its rows, which would otherwise pass it again on their return.
-  for (const table of stored.tables.filter(({ name }) => declared.has(name))) {
+  for (const table of isAbsent ? [] : stored.tables.filter(({ name }) => declared.has(name))) {
     const method = declared.get(table.name)?.onChange;
     if (method !== undefined && table.trigger === undefined) attach(stored, table, method, table.rows > 0);
     else if (method !== undefined || isNewVersion) table.trigger = method;

@@ -96,6 +96,8 @@ class Changes {
 export class TriggerDraft {
   depth = 0;
   hasRun = false;
+  /** For a row of an absent object, whose lists get their triggers when it is created (../../SPEC.md, EX2). */
+  isOff = false;
   /** In the place of the latest catalog, for a step through the backlog. */
   stored: StoredTables | null = null;
   /** The marks and dropped rows that this step removes. */
@@ -126,7 +128,7 @@ export class TriggerDraft {
   /** Undefined for a table without a trigger in this class. */
   #changesOf(name: string): Changes | undefined {
     const { declared } = this.#draft.tables;
-    if (declared.get(name)?.onChange !== undefined && !this.#tables.has(name))
+    if (!this.isOff && declared.get(name)?.onChange !== undefined && !this.#tables.has(name))
       this.#tables.set(name, new Changes());
     return this.#tables.get(name);
   }
@@ -186,7 +188,7 @@ export class TriggerDraft {
   replace(stored: StoredTables, name: string): StoredTable {
     const { declared, backend } = this.#draft.tables;
     const [old, declaration] = [named(stored, name), declared.get(name)!];
-    const method = declaration.onChange ?? old?.trigger;
+    const method = this.isOff ? undefined : (declaration.onChange ?? old?.trigger);
     if (old !== undefined) {
       const backlogged = this.#tables.get(name)?.backlogged;
       // Its rows are passed in this commit.
