@@ -52,7 +52,7 @@ export function byList<R extends Omit<Row, "text">>(rows: readonly R[]): Map<str
   return new Map(lists.map((each) => [idOf(each.list), each]));
 }
 
-/** Whether exactly these rows were sent last, in this order. Each task asks, so it allocates nothing. */
+/** Whether exactly these rows were sent last, in this order. Each task asks, so it builds no map. */
 export const areSent = (rows: readonly Row[], sent: readonly SentRow[] = []): boolean =>
   rows.length === sent.length &&
   rows.every((row, at) => {
