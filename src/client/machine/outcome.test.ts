@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
+import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
+import { closedKeysText } from "../../core/reasons.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
 import { atAbort, atDeadline, judge, type Repetition, type Verdict } from "./outcome.ts";
 import { tries } from "../../../test/extent.ts";
@@ -101,6 +102,10 @@ describe("the outcome table", () => {
       });
       expect(atAbort(repetition, false, "enough")).toMatchObject({ error: { code: "aborted" } });
     }
+    const closed = new KvorumError("contended", closedKeysText("shop"));
+    expect(atDeadline("exactly-once", true, closed, "overloaded")).toMatchObject({
+      error: { code: "timeout", definite: false, message: expect.stringContaining(closed.message) },
+    });
     expect(atAbort("exactly-once", true, "enough")).toMatchObject({ error: { code: "unknown" } });
     expect(atAbort("read", true, "enough")).toMatchObject({ error: { code: "aborted" } });
   });

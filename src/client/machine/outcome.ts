@@ -99,6 +99,9 @@ export function atDeadline(
   last: KvorumError | null,
   waitedFor: ErrorCode,
 ): Outcome {
+  // A call to closed keys repeats itself until its deadline, which may fall between a request and its refusal.
+  if (unresolved && isClosedKey(last))
+    return { ok: false, error: new KvorumError("timeout", refusedEarlier(last.message)) };
   if (unresolved) return { ok: false, error: new KvorumError("timeout") };
   if (last !== null && (last.definite || repetition === "read")) return { ok: false, error: last };
   return { ok: false, error: new KvorumError(waitedFor) };
@@ -132,3 +135,5 @@ const failed = (code: ErrorCode, detail: string): Verdict =>
 const unknown = (detail: string): Verdict => failed("unknown", detail);
 const refusedRepetition = (message: string): string =>
   `an earlier attempt may have been done; a repetition was refused: ${message}`;
+const refusedEarlier = (message: string): string =>
+  `${ERRORS.timeout.sentence} An earlier attempt was refused: ${message}`;

@@ -10,6 +10,8 @@ import { startServer } from "../start-server.ts";
 import { memoryLog, TestClient } from "./client.testkit.ts";
 
 const CLOSED = /closed until their restore is complete/;
+/** The client repeats a call to closed keys until its deadline, and has to hear one refusal by then. */
+const BRIEFLY = { timeout: 1000 };
 
 test("a listing fails if it may reach closed keys, and they are neither swapped nor flushed", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "kvorum-restoring-"));
@@ -52,21 +54,22 @@ test("a listing fails if it may reach closed keys, and they are neither swapped 
   const typed = await connect(`kvorum://${server.addresses.resp!}`, { keyspaces: { p: register() } });
   onTestFinished(() => typed.close());
   const keyspace = typed.p;
-  const listed = async (prefix: string): Promise<unknown> =>
-    (await keyspace.keyPage({ prefix, timeout: 100 })).keys;
+  const listed = async (prefix: string): Promise<unknown> => (await keyspace.keyPage({ prefix })).keys;
+  const page = (prefix: string): Promise<unknown> => keyspace.keyPage({ prefix, ...BRIEFLY });
+  const expectClosed = (calls: Promise<unknown>[]): Promise<unknown> =>
+    Promise.all(calls.map((each) => expect(each).rejects.toThrow(CLOSED)));
   for (const tenant of [{ prefix: "p:b:" }, { prefix: "p:", match: ["p:b:*"] }]) {
     await restores.close([{ keyspace: "p", ...tenant }]);
     for (const text of ["KEYS *", "KEYS p:*:1", "DBSIZE"]) expect(await call(text)).toMatch(CLOSED);
     expect([await scan("p:a*"), await call("KEYS p:c*")]).toEqual([["p:a:1"], ["p:c:1"]]);
     expect(await call("EVAL return(redis.call('keys','p:b*')) 1 p:k")).toMatch(/^-TRYAGAIN .* restore/);
     expect([await listed("a:"), await listed("c:")]).toEqual([["a:1"], ["c:1"]]);
-    await expect(listed("b:")).rejects.toThrow(CLOSED);
-    await expect(keyspace.count({ timeout: 100 })).rejects.toThrow(CLOSED);
+    await expectClosed([page("b:"), keyspace.count(BRIEFLY)]);
     await restores.open([{ keyspace: "p", ...tenant }]);
   }
 
   await call("MSET p:served/{a/1} v p:served/{b/1} v");
   await restores.close([{ keyspace: "p", prefix: "p:", match: ["*:b/*"] }]);
   expect(await listed("served/{a/")).toEqual(["served/{a/1}"]);
-  for (const prefix of ["served/{b/", "a:"]) await expect(listed(prefix)).rejects.toThrow(CLOSED);
+  await expectClosed([page("served/{b/"), page("a:")]);
 });
