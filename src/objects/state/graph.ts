@@ -17,7 +17,7 @@ import { Mirrors, type NativeWrites, recordMirror, resetMirror } from "./parts/m
 import { type Change, type Part, partOf, reachable, type Tracker } from "./parts/part.ts";
 import { Pin } from "./parts/pin.ts";
 import { withdrawRevision } from "./parts/revisions.ts";
-import type { Slots } from "./parts/slots.ts";
+import { Slots } from "./parts/slots.ts";
 import { Usage } from "./parts/usage.ts";
 import { Adoption } from "./patches/adoption.ts";
 import { adoptAll, refuseCycles } from "./patches/call-log.ts";
@@ -74,6 +74,8 @@ export class Graph implements Tracker, WrittenState {
   view: { readonly scope: Scope; onField(name: unknown): void } | null = null;
   /** Collects what commits change, while named views are open. */
   changed: Slots | null = null;
+  /** The places from which the rows that its lists have were derived. Null once a commit has changed one. */
+  listedFrom: Slots | null = null;
   /** Hears of the changes of each commit, and again if it is taken back. */
   observer: { onChanged(changes: readonly Change[]): void } | null = null;
   /** Rises at the same moments. */
@@ -546,6 +548,7 @@ export class Graph implements Tracker, WrittenState {
 
   #onChanged(changes: readonly Change[]): void {
     this.version++;
+    if (this.listedFrom?.overlaps(Slots.of(changes)) === true) this.listedFrom = null;
     this.observer?.onChanged(changes);
   }
 

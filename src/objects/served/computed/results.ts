@@ -97,8 +97,7 @@ export class ComputedResults {
   }
 
   onChanged(changes: readonly Change[]): void {
-    const changed = new Slots();
-    for (const change of changes) changed.addChange(change);
+    const changed = Slots.of(changes);
     for (const [key, { slots }] of this.#kept) if (slots.overlaps(changed)) this.#drop(key);
   }
 

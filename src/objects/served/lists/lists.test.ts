@@ -81,6 +81,43 @@ test("a call that leaves its row alone sends nothing, also after its object has 
     expect(sends).not.toHaveBeenCalled();
   }));
 
+let listings = 0;
+
+class DeepCharger extends Charger {
+  plugs = new Map([["left", { status: "idle", watts: 0 }]]);
+
+  plug(name: string, status: string, watts: number): void {
+    if (!this.plugs.has(name)) this.plugs.set(name, { status, watts });
+    Object.assign(this.plugs.get(name)!, { status, watts });
+  }
+  async plugAndFail(): Promise<void> {
+    this.plug("left", "never", 0);
+    await new Promise((resolve) => setTimeout(resolve, 100));
+    throw new Error("failed");
+  }
+  override _listing(): ListEntry<Row> {
+    listings++;
+    return { in: this.site, row: { status: [...this.plugs.values()].map(({ status }) => status).join() } };
+  }
+}
+
+test("a listing runs again only when a call has changed something that it has read, however deep", () =>
+  play(async ({ serve, charger, lists, complete }) => {
+    await serve(build(DeepCharger));
+    await complete();
+    const deep = charger("a") as unknown as Record<"plug" | "plugAndFail", (...args: unknown[]) => unknown>;
+    await charger("a").move("north");
+    await lists("north", { a: IDLE });
+    const before = listings;
+    await Promise.all([charger("a").beat(), charger("a").report("unread"), deep.plug("left", "idle", 7)]);
+    await expect(deep.plugAndFail()).rejects.toThrow("failed");
+    expect(listings).toBe(before);
+    await deep.plug("left", "busy", 7);
+    await lists("north", { a: { status: "busy" } });
+    await deep.plug("right", "idle", 0);
+    await lists("north", { a: { status: "busy,idle" } });
+  }));
+
 test("during an outage of its list one row waits, and the latest follows it", () =>
   play(async ({ serve, charger, lists, records }) => {
     const first = await serve(build(), ["chargers"]);

@@ -6,9 +6,12 @@ import type { Definition } from "../../classes/definition.ts";
 import { encodeValue } from "../../classes/encoding.ts";
 import type { DeclaredList, ListEntry } from "../../classes/listed.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
+import { type Scope, within } from "../../state/calls/scope.ts";
 import { guarded } from "../../state/determinism/guard.ts";
 import { recordOf } from "../../state/errors.ts";
+import type { Slots } from "../../state/parts/slots.ts";
 import { digestOf } from "../../state/patches/format.ts";
+import { PinnedProxies } from "../../state/proxies/pinned-proxies.ts";
 import { utf8Length } from "../../state/values/storable.ts";
 import { checkedName } from "../options.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -52,7 +55,7 @@ export function byList<R extends Omit<Row, "text">>(rows: readonly R[]): Map<str
   return new Map(lists.map((each) => [idOf(each.list), each]));
 }
 
-/** Whether exactly these rows were sent last, in this order. Each task asks, so it builds no map. */
+/** Whether exactly these rows were sent last, in this order. */
 export const areSent = (rows: readonly Row[], sent: readonly SentRow[] = []): boolean =>
   rows.length === sent.length &&
   rows.every((row, at) => {
@@ -69,31 +72,45 @@ function refuseClock(): never {
   throw badRequest("It has no time and no random numbers, since it runs again only after a call.");
 }
 
-/** Returns an error that names the method, if one throws. */
-export function rowsOf(definition: Definition, name: string, { state, isBlank }: LoadedState): Row[] | Error {
+/** Returns an error that names the method, if one throws. `reads` collects the places that the methods read. */
+export function rowsOf(
+  definition: Definition,
+  name: string,
+  { state, isBlank }: LoadedState,
+  reads?: Slots,
+): Row[] | Error {
   const rows: Row[] = [];
   if (isBlank) return rows;
-  const [{ graph }, context] = [state, new ListingContext(name)];
+  const { graph } = state;
+  const pin = graph.pin();
   let unstored: unknown;
-  const onField = (field: unknown): void => void (graph.transient?.has(field) && (unstored ??= field));
-  for (const list of definition.lists) {
-    const read = (instance: object): Row | null => guarded(() => rowOf(definition, list, instance));
-    // A write opens a call in this scope, and is refused, since the method has another.
-    const scope = { context, ended: true };
-    graph.view = { scope, onField };
-    try {
-      const row = contained(list.method, logFailure, () => state.read(read, context));
-      if (unstored !== undefined) throw readsUnstored(unstored);
-      if (row !== null) rows.push(row);
-    } catch (thrown) {
-      const cause = unstored === undefined ? thrown : readsUnstored(unstored);
-      return new Error(`${list.method}() has failed: ${reasonOf(cause)}`, { cause });
-    } finally {
-      graph.view = null;
-      if (graph.scope === scope) graph.rollBack();
+  const proxies = new PinnedProxies(pin, (field) => void (unstored ??= field), reads);
+  const instance = proxies.proxyOf(graph.root.proxy) as object;
+  try {
+    for (const list of definition.lists) {
+      const scope: Scope = {
+        context: new ListingContext(name),
+        ended: false,
+        state: graph,
+        isReadOnly: true,
+      };
+      const read = (): Row | null => guarded(() => rowOf(definition, list, instance));
+      try {
+        const row = contained(list.method, logFailure, () => within(scope, read));
+        proxies.checkUnchanged();
+        if (unstored !== undefined) throw readsUnstored(unstored);
+        if (row !== null) rows.push(row);
+      } catch (thrown) {
+        const cause = unstored === undefined ? thrown : readsUnstored(unstored);
+        return new Error(`${list.method}() has failed: ${reasonOf(cause)}`, { cause });
+      } finally {
+        scope.ended = true;
+      }
     }
+    return rows;
+  } finally {
+    graph.release(pin);
   }
-  return rows;
 }
 
 const readsUnstored = (field: unknown): KvorumError =>

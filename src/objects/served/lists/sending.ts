@@ -50,6 +50,7 @@ export function doubtLists(loaded: LoadedState, lists: readonly List[]): void {
   const digests = digestsOf(loaded);
   for (const list of lists) digests.set(idOf(list), { list, digest: UNKNOWN });
   store(loaded, digests);
+  loaded.state.graph.listedFrom = null;
 }
 
 /** An object that has left the list, or has sent its removal, has nothing to add. */

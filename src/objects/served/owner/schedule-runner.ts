@@ -6,6 +6,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { LIST_ERASED } from "../../classes/listed.ts";
 import { errorOf, type ErrorRecord, foundNoObject, recordOf } from "../../state/errors.ts";
+import { Slots } from "../../state/parts/slots.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
 import type { Pool } from "../capacity/pool.ts";
@@ -232,13 +233,17 @@ export class ScheduleRunner implements SendingObject {
   }
 
   #list(): void {
-    const rows = rowsOf(this.host.definition, this.name, this.#loaded);
+    const { state, isBlank } = this.#loaded;
+    if (state.graph.listedFrom !== null) return;
+    const reads = new Slots();
+    const rows = rowsOf(this.host.definition, this.name, this.#loaded, reads);
     if (rows instanceof Error) {
       if (this.waiting.noteListing(rows.message)) this.host.report(rows, this.name);
       return;
     }
     if (this.#hasListingNote) this.#schedule!.waiting.remove(this.#schedule!.waiting.get("listing", "")!);
     this.awaitsReceipt = sendRows(this, this.#loaded, rows);
+    if (!this.awaitsReceipt && !isBlank) state.graph.listedFrom = reads;
   }
 
   /** Takes up what a load has found. */

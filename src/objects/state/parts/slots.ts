@@ -7,6 +7,12 @@ export class Slots extends NestedReads {
   /** The keys of each part. Null stands for all of them. */
   readonly #parts = new Map<Part, Set<unknown> | null>();
 
+  static of(changes: readonly Change[]): Slots {
+    const changed = new Slots();
+    for (const change of changes) changed.addChange(change);
+    return changed;
+  }
+
   protected get ownSize(): number {
     return [...this.#parts.values()].reduce((sum, keys) => sum + 1 + (keys?.size ?? 0), 0);
   }
