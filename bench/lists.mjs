@@ -11,6 +11,8 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
+import { Redis } from "ioredis";
+import { ALARMS_KEY } from "../dist/api/objects/served.js";
 import { connect, served, table } from "../dist/entries/client.js";
 import { Cluster } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
@@ -33,12 +35,15 @@ const flags = readFlags({
 const BUSY = Math.min(1000, flags.objects);
 /** A little more than the default of `idle`. */
 const IDLE_MS = 65_000;
+/** The loads that leave their rows alone differ by little, so they alternate this often within a round. */
+const TURNS = unlessSmoke(10, 1);
 const SAMPLES = unlessSmoke(300, 3);
 
 class Charger {
   site = "";
   status = "idle";
   beats = 0;
+  watts = 0;
 
   /** @type {(site: string, status: string) => void} */
   install(site, status) {
@@ -47,12 +52,15 @@ class Charger {
   beat() {
     this.beats++;
   }
+  measure() {
+    this.watts++;
+  }
   /** @param {string} status */
   report(status) {
     this.status = status;
   }
   _listing() {
-    return { in: this.site, row: { status: this.status } };
+    return { in: this.site, row: { status: this.status, isHot: this.watts > 1e9 } };
   }
 }
 
@@ -101,6 +109,7 @@ const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
 let stop = await deploy(Charger);
 const db = await connect(cluster.url, { keyspaces: keyspacesOf(Charger) });
+const redis = new Redis(flags.port, "127.0.0.1");
 
 /** @param {number} i */
 const nameOf = (i) => String(i).padStart(8, "0");
@@ -134,11 +143,23 @@ async function timesOf(measure) {
   return times.sort((a, b) => a - b);
 }
 
+/** An object has an entry in the index of due work until the channel of its last row has closed. */
+async function untilChannelsClose() {
+  while ((await redis.zcard(`chargers:${ALARMS_KEY}`)) > 0) await sleep(200);
+}
+
 /** @type {(from: number, to: number) => Promise<void>} */
 async function growTo(from, to) {
+  const began = performance.now();
+  const elapsed = () => figure((performance.now() - began) / 1000);
   await forEachBelow(to - from, flags.callers, (i) => install(db.chargers, from + i));
+  const created = elapsed();
   while ((await counts())[0] < to) await sleep(200);
-  await sleep(unlessSmoke(5000, 0));
+  const listed = elapsed();
+  await untilChannelsClose();
+  console.log(
+    `${whole(to - from)} objects are created after ${created} s and listed after ${listed} s. Their channels have closed after ${elapsed()} s.`,
+  );
   const page = () => db.sites.get(siteOf(randomBelow(to))).call.offline(nameOf(randomBelow(to / 2)));
   await timesOf(page);
   console.log(`A page of 50 rows takes ${figure(median(await timesOf(page)))} ms with ${whole(to)} objects.`);
@@ -154,39 +175,47 @@ await forEachBelow(BUSY, flags.callers, (i) => install(db.unlisted, i));
 let changes = 0;
 /** @param {typeof db.chargers} keyspace */
 const anyOf = (keyspace) => keyspace.get(nameOf(randomBelow(BUSY))).call;
-const LOADS = [
+const STEADY = [
   { title: "without a listing", call: () => anyOf(db.unlisted).beat() },
   { title: "that leaves its row alone", call: () => anyOf(db.chargers).beat() },
+  { title: "that does so, but changes what the listing reads", call: () => anyOf(db.chargers).measure() },
+];
+const CHANGING = [
   {
     title: "that changes the row of an unloaded object",
     call: () => db.chargers.get(nameOf(++changes % flags.objects)).call.report(`status ${changes}`),
   },
   {
-    title: "that changes the row of a busy object",
+    title: "that changes the row of a loaded object",
     call: () => anyOf(db.chargers).report(`status ${++changes}`),
   },
 ];
 
-/** @param {(typeof LOADS)[number]} load */
+/** @param {(typeof STEADY)[number]} load */
 async function run({ call }, duration = flags.seconds) {
   const before = cpu();
   const { calls, seconds } = await repeatFor(duration, flags.callers, call);
-  // The channels of the last rows close.
-  await sleep(unlessSmoke(1500, 0));
+  await untilChannelsClose();
   return { rate: calls / seconds, cpu: (cpu() - before) / calls };
 }
 
-for (const load of LOADS.slice(0, 2))
-  await warmUp(load.title, async (seconds) => (await run(load, seconds)).rate);
+for (const load of STEADY) await warmUp(load.title, async (seconds) => (await run(load, seconds)).rate);
+/** @type {import("./lib/table.mjs").Rounds[]} */
+const results = STEADY.map(() => []);
+for (let round = 0; round < flags.rounds; round++) {
+  const turns = await inTurns(TURNS, STEADY, (load) => run(load, flags.seconds / TURNS));
+  for (const [at, each] of turns.entries())
+    results[at].push({
+      rate: median(each.map(({ rate }) => rate)),
+      cpu: median(each.map((turn) => turn.cpu)),
+    });
+}
 // Apart, since changed rows leave work behind that would fall on the turns after them.
-const results = [
-  ...(await inTurns(flags.rounds, LOADS.slice(0, 2), run)),
-  ...(await inTurns(Math.min(3, flags.rounds), LOADS.slice(2), run)),
-];
-const rows = LOADS.map(({ title }, i) => [
+results.push(...(await inTurns(Math.min(3, flags.rounds), CHANGING, run)));
+const rows = [...STEADY, ...CHANGING].map(({ title }, i) => [
   title,
   spreadOf(results[i], "rate", figure),
-  i === 1 ? ratioOf(results[i], results[0], "rate") : "",
+  i > 0 && i < STEADY.length ? ratioOf(results[i], results[0], "rate") : "",
   spreadOf(results[i], "cpu", figure),
 ]);
 console.log(markdown(["a call", "per second", "relative to the first row", "CPU, µs"], rows));
@@ -230,4 +259,5 @@ if (found.some((count) => count !== flags.objects))
   throw new Error(`The lists have ${found.join(" and ")} rows.`);
 await stop();
 db.close();
+redis.disconnect();
 await cluster.stop();
