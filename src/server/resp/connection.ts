@@ -1,10 +1,10 @@
 /**
  * One RESP client connection.
  *
- *   socket -> parser -> intake -> slot ............. in the order of the requests
- *                          |         ^
- *                          v         | reply
- *                        order -> node, or answered here
+ *   socket -> parser -> intake -> dispatcher -> slot ............. in the order of the requests
+ *                                       |          ^
+ *                                       v          | reply
+ *                                     order -> node, or answered here
  *   socket <- writer <- slots that are answered, from the front, one write a turn
  *
  * Reading pauses while too much is unanswered or unsent, and resumes when half of that has drained. A client
@@ -16,20 +16,16 @@ import type { Consistency } from "../../core/replication/replications.ts";
 import type { Socket } from "node:net";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
-import { admitsArguments } from "../../data/engine/arguments/arguments.ts";
 import type { Access as Rights } from "../security/access.ts";
 import type { Principal } from "../security/security.ts";
 import { ARGUMENT_OVERHEAD, MANY_VALUES, MAX_VALUES } from "../options/heap.ts";
 import { refusalOf } from "./authorise.ts";
 import { BlockingOperation } from "./blocking-operation.ts";
-import { crossSlotOfCommand } from "./cluster/cross-slot.ts";
-import { redirection } from "./cluster/redirect.ts";
-import { type DataCommand, fullName } from "./command-facts.ts";
+import type { DataCommand } from "./command-facts.ts";
 import type { CommandTable } from "./command-table.ts";
-import { refuseIdleTime } from "./idle-time.ts";
+import { Dispatcher } from "./dispatcher.ts";
 import { Intake } from "./intake.ts";
 import { KeptLocks } from "./kept-locks.ts";
-import { awaitsEarlier } from "./lanes.ts";
 import { Multi, type MultiClient } from "./multi.ts";
 import {
   Blocked,
@@ -41,12 +37,12 @@ import {
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
 import { FramingError, RequestParser } from "./parser.ts";
-import { reasonToHangUp, whileStarting } from "./passing-refusals.ts";
+import { reasonToHangUp } from "./passing-refusals.ts";
 import { Runs } from "./runs.ts";
 import type { Recipient } from "./recipient.ts";
 import type { Command, LoginCommand, ReplyMode, ServerContext, SubscriptionCommand } from "./session.ts";
 import { deferredSubcommand } from "./subcommands.ts";
-import { notForSubscribers, Subscriber } from "./subscriber.ts";
+import { Subscriber } from "./subscriber.ts";
 import { Answer, LaterSlot, Marker, type Slot } from "./slots.ts";
 import { SlotQueue } from "./slot-queue.ts";
 import type { Tracker } from "./tracking/tracker.ts";
@@ -67,17 +63,8 @@ import { ClientLimits } from "./client-limits.ts";
 import { optionsByConsistency } from "./session/call-options.ts";
 import { closeLingering } from "./stranded.ts";
 import { SeenPositions } from "../../node/requests/seen-positions.ts";
-import { failureReply, wrongArity } from "../../data/engine/failures.ts";
+import { failureReply } from "../../data/engine/failures.ts";
 import { unknownCommand } from "./values.ts";
-import {
-  crossesDatabases,
-  hasDatabase,
-  type Missing,
-  missingDatabases,
-  openDatabases,
-  placeIn,
-  readNothing,
-} from "./databases.ts";
 import { Unconfirmed } from "../security/unconfirmed.ts";
 import type { UserQuota } from "../security/quotas.ts";
 import type { Throttle } from "../security/throttle.ts";
@@ -158,6 +145,7 @@ export class RespConnection implements MultiClient {
   readonly order: CommandOrder;
   readonly runs = new Runs();
   readonly #multi: Multi = new Multi(this);
+  readonly #dispatcher: Dispatcher;
   readonly #window: Window;
   /** Whether the client writes command names in upper case. */
   isUpperCase = false;
@@ -193,6 +181,7 @@ export class RespConnection implements MultiClient {
     this.local = `${socket.localAddress ?? "?"}:${socket.localPort ?? 0}`;
     this.#parser = new RequestParser(this.#limits, this);
     this.#intake = new Intake(this, server.shared.pause);
+    this.#dispatcher = new Dispatcher(this, this.#multi, this.#intake, this.#slots);
     this.subscriberOutput = new SubscriberOutput(this, socket, this.#slots);
     this.subscriber = new Subscriber(server.node.channels, this.subscriberOutput, (why) => this.dismiss(why));
     this.keptLocks = new KeptLocks(server.node);
@@ -345,89 +334,8 @@ export class RespConnection implements MultiClient {
     this.#intake.take(reason instanceof Failure ? reason : new Failure(`ERR ${reason}`), NO_ARGS, 0);
   }
 
-  /** `command` is a failure if the request names no valid command. */
   dispatch(command: Command | Failure, args: Args, bytes: number): void {
-    this.#advanceReplyMode();
-    this.tracker?.nextCommand();
-    if (command instanceof Failure) {
-      this.#multi.refuse(command);
-      return;
-    }
-    if (!admitsArguments(command.arity, args.length)) {
-      this.server.shared.monitoring.rejected(command.name);
-      this.#multi.refuse(wrongArity(command.name));
-      return;
-    }
-    const sent = args;
-    const { database } = this.#multi;
-    const isPlaced = database !== 0 || crossesDatabases(command);
-    if (isPlaced) ({ command, args } = placeIn(this, database, command, args));
-    const refusal = this.forbidden(command, args, database);
-    if (refusal !== null) {
-      this.server.shared.monitoring.rejected(command.name);
-      const instead = this.queued < 0 ? whileStarting(command, refusal) : null;
-      if (instead !== null) this.reply(instead);
-      else if (this.queued >= 0 || !this.hangsUp(command, refusal)) this.#multi.refuse(refusal);
-      return;
-    }
-    const notNow =
-      (this.version === 2 && this.subscriber.count > 0 ? notForSubscribers(command) : null) ??
-      (command.name === "object" ? refuseIdleTime(this.server.node, args) : null);
-    if (notNow !== null) {
-      this.#multi.refuse(notNow);
-      return;
-    }
-    this.lastCommand = fullName(command, args);
-    const isQueued = this.#multi.queued >= 0;
-    const moved =
-      redirection(this, command, args, database, isQueued) ??
-      (isQueued ? null : crossSlotOfCommand(this, command, args, database));
-    if (moved !== null) {
-      this.#multi.refuse(moved);
-      return;
-    }
-    this.server.shared.monitors.show(command, sent, this, database);
-    const cursor = command.kind === "ordered" ? (command.cursor?.(args) ?? 0) : 0;
-    if (cursor === 0 || this.server.shared.cursors.has(cursor))
-      this.#runInDatabase(isPlaced, command, args, bytes);
-    else this.#runOnceFetched(cursor, command, args, bytes);
-  }
-
-  #runOnceFetched(cursor: number, command: Command, args: Args, bytes: number): void {
-    const resume = this.hold();
-    this.server.shared.cursors.fetch(cursor, () =>
-      resume(() => this.#runInDatabase(true, command, args, bytes)),
-    );
-  }
-
-  #runInDatabase(isPlaced: boolean, command: Command, args: Args, bytes: number): void {
-    const missing = isPlaced ? missingDatabases(this, this.#multi.database, { command, args }) : null;
-    if (missing === null) this.#run(command, args, bytes);
-    else {
-      // A read that has to wait for its turn cannot be answered from what the catalog says now.
-      const mustWait = command.kind === "data" && this.#slots.hasUnanswered;
-      this.#runOnceOpen({ ...missing, creates: missing.creates || mustWait }, command, args, bytes);
-    }
-  }
-
-  #runOnceOpen(missing: Missing, command: Command, args: Args, bytes: number): void {
-    const resume = this.#intake.hold(bytes);
-    const { node } = this.server;
-    openDatabases(node, missing, (failure) =>
-      resume(() => {
-        // Until tracking watches a new database, every key that is read there is invalidated at once.
-        if (missing.creates) this.server.shared.tracking.follow();
-        const refusal = failure ?? this.forbidden(command, args, this.#multi.database);
-        if (refusal !== null) this.#multi.refuse(refusal);
-        else if (command.kind !== "data" || missing.creates || hasDatabase(node, missing.databases[0]!))
-          this.#run(command, args, bytes);
-        else {
-          const reply = readNothing({ spec: command.spec, args });
-          this.#count(command, args, performance.now(), reply);
-          this.reply(reply);
-        }
-      }),
-    );
+    this.#dispatcher.dispatch(command, args, bytes);
   }
 
   hold(): (first?: () => void) => void {
@@ -440,21 +348,7 @@ export class RespConnection implements MultiClient {
     this.#settle();
   }
 
-  #run(command: Command, args: Args, bytes: number): void {
-    if (command.kind === "data" && command.spec.resolve !== undefined)
-      args = command.spec.resolve(args, Date.now());
-    if (this.#multi.queue(command, args, bytes)) return;
-    if (command.kind === "data" || this.order.isIdle || !awaitsEarlier(command, args))
-      this.#begin(command, args, bytes);
-    else this.#beginAfterEarlier(command, args, bytes);
-  }
-
-  #beginAfterEarlier(command: Command, args: Args, bytes: number): void {
-    const resume = this.#intake.hold(bytes);
-    this.order.afterEarlier(() => resume(() => this.#begin(command, args, bytes)));
-  }
-
-  #begin(command: Command, args: Args, bytes: number): void {
+  begin(command: Command, args: Args, bytes: number): void {
     switch (command.kind) {
       case "data":
         if (command.name === "lock.release") this.keptLocks.forget(args, this.database);
@@ -773,11 +667,6 @@ export class RespConnection implements MultiClient {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;
     setImmediate(() => this.flush());
-  }
-
-  #advanceReplyMode(): void {
-    if (this.replyMode === "skip-next") this.replyMode = "skip";
-    else if (this.replyMode === "skip") this.replyMode = "on";
   }
 
   submit(operation: RunningCommand): void {
