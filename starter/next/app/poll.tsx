@@ -1,7 +1,7 @@
 "use client";
 import { connectPage, keepCalls, type ViewOf } from "kvorum-client/page";
 import { useView } from "kvorum-client/react";
-import { useEffect, useState } from "react";
+import { type SubmitEvent, useEffect, useState } from "react";
 import { RELEASE } from "../release.ts";
 // Only the type: none of the server's code reaches the browser.
 import type { App } from "../server/app.ts";
@@ -38,6 +38,12 @@ export function Poll({ name, initial }: { name: string; initial: ViewOf<typeof a
   };
   // The choice shows at once, even offline. The counts follow when the vote is stored.
   const vote = (mine: string): void => attempt(optimistic((view) => ({ ...view, mine })).vote(mine));
+  // React empties a form with an `action` later, and with it what was typed meanwhile.
+  const suggest = (event: SubmitEvent): void => {
+    event.preventDefault();
+    attempt(call.suggest(String(new FormData(event.target).get("option"))));
+    event.target.reset();
+  };
   const total = view.options.reduce((sum, { votes }) => sum + votes, 0);
 
   return (
@@ -53,7 +59,7 @@ export function Poll({ name, initial }: { name: string; initial: ViewOf<typeof a
           <i style={{ width: `${(100 * votes) / (total || 1)}%` }} />
         </button>
       ))}
-      <form action={(form) => attempt(call.suggest(String(form.get("option"))))}>
+      <form onSubmit={suggest}>
         <input
           name="option"
           aria-label="Another option"
