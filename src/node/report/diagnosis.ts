@@ -173,7 +173,7 @@ function givingWay({ name, slow, storage }: NodeStatus): Note[] {
 
 function unknownWaitingWork({ waitingWorkUnknown = [] }: NodeStatus): Note[] {
   if (waitingWorkUnknown.length === 0) return [];
-  const text = `Whether work of objects waits in ${waitingWorkUnknown.join(", ")} could not be read in time.`;
+  const text = `Whether work of objects waits in ${waitingWorkUnknown.join(", ")} could not be read in time, or behind many closed objects.`;
   return [{ code: "waiting-work-unknown", text, advice: "See `kvorum object waiting --summary`." }];
 }
 

@@ -193,3 +193,14 @@ test("waiting work passes over closed objects, and a listing that fails names th
   expect(isClosedKey(refusal) && refusal.message).toContain('A deletion has closed these keys of "chargers"');
   expect(story.do("n1", "exists chargers:served/{acme/1}")).toContain("A deletion has closed");
 });
+
+test("waiting work is unknown, not absent, while a large tenant's closed objects come first", async () => {
+  const { story, wait, db, remove } = await fleet(1);
+  await wait(Promise.all(Array.from({ length: 210 }, (_, at) => db.chargers.get(`acme/${at}`).call.plan())));
+  await wait(story.sleep(5500));
+  await wait(db.chargers.get("other/1").call.plan());
+  await expect(remove("*:acme/*", 1)).rejects.toThrow("killed");
+  await wait(story.sleep(30_000));
+  const survey = await wait(surveyWaiting(story.host("n1").node!));
+  expect(survey).toEqual({ waitingWork: [], waitingWorkUnknown: ["chargers"] });
+});

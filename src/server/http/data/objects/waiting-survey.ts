@@ -37,23 +37,30 @@ const staleKeys =
     return sent.decode(reply);
   };
 
-/** `names`: the first objects that count as waiting. `rest` counts those after them. */
+/**
+ * `names`: the first objects that count as waiting. `rest` counts those after them. `hiddenBy`: the refusal of a closed
+ * object, if such objects have taken places among the first.
+ */
 async function surveyPart(keys: Keys, part: Scores, now: number) {
   const { names: unread, next } = await pageOfPart(keys, part, MAX_NAMES);
   const [listed, found] = [unread.length, [] as WaitingObject[]];
+  let hiddenBy: HttpProblem | undefined;
+  const onClosed = (refusal: HttpProblem): void => void (hiddenBy = next === null ? undefined : refusal);
   for (let some: WaitingObject[] = []; unread.length > 0 && some.length < SAMPLE; found.push(...some))
-    some = await waitingAmong(keys, unread.splice(0, SAMPLE), now);
+    some = await waitingAmong(keys, unread.splice(0, SAMPLE), now, { onClosed });
   const names = [...found.map(({ name }) => name), ...unread];
   const entries = next === null ? 0 : Math.max(0, (await keys(ALARMS_KEY)(countByScore(part))) - listed);
   // Not every entry stands for waiting work: a running timer has one too.
   const rest = unread.length > 0 ? entries : Math.round((entries * found.length) / MAX_NAMES);
-  return { found, names, rest };
+  return { found, names, rest, hiddenBy };
 }
 
-/** Null if nothing waits. */
+/** Null if nothing waits. Throws if it cannot tell. */
 export async function summaryOf(keys: Keys, now: number): Promise<Omit<WaitingSummary, "keyspace"> | null> {
   const parts = await Promise.all((await partsOfIndex(keys, now)).map((part) => surveyPart(keys, part, now)));
   const [first] = parts.flatMap(({ found }) => found).sort((a, b) => a.since - b.since);
+  const hiddenBy = parts.find((part) => part.hiddenBy !== undefined)?.hiddenBy;
+  if (first === undefined && hiddenBy !== undefined) throw hiddenBy;
   if (first === undefined) return null;
   const { what, reason, remedy } = first.work[0]!;
   // Not the sum, since a failing timer whose retry is late has entries in two parts.

@@ -132,6 +132,7 @@ interface Filter {
   readonly skipsNoted?: boolean;
   /** Only messages, and only to this keyspace, this KEYSPACE:NAME, or those that match this pattern. */
   readonly to?: string | undefined;
+  readonly onClosed?: (refusal: HttpProblem) => void;
 }
 
 async function firstNotes(keys: Keys, name: string): Promise<{ notes: Note[]; hasMore: boolean }> {
@@ -210,11 +211,12 @@ async function readObject(
 }
 
 /** A restore or a deletion of one tenant must not hide the work of others. The status reports closed objects. */
-function nullIfClosed(error: unknown): null {
+function nullIfClosed(error: unknown, { onClosed }: Filter): null {
   if (!(error instanceof HttpProblem)) throw error;
   const { code, message } = error.body.error;
-  if (reasonOfRefusal({ code: code as ErrorCode, message }) === "closed") return null;
-  throw error;
+  if (reasonOfRefusal({ code: code as ErrorCode, message }) !== "closed") throw error;
+  onClosed?.(error);
+  return null;
 }
 
 /** Leaves out the objects in which nothing waits, and closed ones. */
@@ -228,7 +230,11 @@ export async function waitingAmong(
   for (let at = 0; at < names.length; at += OBJECTS_AT_ONCE) {
     const some = names
       .slice(at, at + OBJECTS_AT_ONCE)
-      .map((name) => unlessMalformed(readObject(keys, name, now, filter)).catch(nullIfClosed));
+      .map((name) =>
+        unlessMalformed(readObject(keys, name, now, filter)).catch((error: unknown) =>
+          nullIfClosed(error, filter),
+        ),
+      );
     for (const object of await Promise.all(some)) if (object !== null) found.push(object);
   }
   return found.sort((a, b) => a.since - b.since);
