@@ -23,6 +23,9 @@ export const LIST_ERASED = "list:erased";
 /** The method of the messages that carry rows to this table. */
 export const rowMethod = (table: string): string => ROW_METHOD + table;
 
+/** Published by a server that cannot tell its lists, since the class's constructor needs the name of an object. */
+export const ANY_ROW = `${ROW_METHOD}*`;
+
 /** Null for the method of any other message. */
 export const tableOfRows = (method: string): string | null =>
   method.startsWith(ROW_METHOD) ? method.slice(ROW_METHOD.length) : null;

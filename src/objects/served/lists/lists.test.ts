@@ -325,19 +325,49 @@ test("a listing that reads a transient field fails", () =>
   }));
 
 test("a build without the option removes the rows of what it changes or deletes, and a roll forward mends the rest", () =>
-  play(async ({ serve, charger, site, lists, sim, complete }) => {
+  play(async ({ serve, charger, site, lists, sim, complete, incomplete }) => {
     await serve({ ...build(), chargers: served<Charger>({ shards: 2 }) }, ["sites"]);
     const first = await serve(build(), ["chargers"]);
     await Promise.all(["a", "b", "c"].map((name) => charger(name).move("north")));
-    await lists("north", { a: IDLE, b: IDLE, c: IDLE });
+    await Promise.all([lists("north", { a: IDLE, b: IDLE, c: IDLE }), complete()]);
     await first.drain();
     const rolledBack = await serve({ ...UNLISTED, sites: served<Site>({ shards: 1 }) }, ["chargers"]);
     await Promise.all([charger("a").move("south"), sim.db.chargers.delete("b")]);
     await lists("north", { c: IDLE });
     await rolledBack.drain();
     await serve(build(), ["chargers"]);
+    expect(await incomplete()).toMatchObject({ state: "under-way" });
     await complete();
     expect([await site("north").rows(), await site("south").rows()]).toEqual([{ c: IDLE }, { a: IDLE }]);
+  }));
+
+test("lists are incomplete while only their own servers are rolled back, and then lose the deleted objects", () =>
+  play(async ({ serve, charger, site, lists, sim, complete, incomplete }) => {
+    const first = await serve(build(), ["sites"]);
+    await serve(build(), ["chargers"]);
+    await Promise.all(["a", "b"].map((name) => charger(name).move("north")));
+    await Promise.all([lists("north", { a: IDLE, b: IDLE }), complete()]);
+    await first.drain();
+    const rolledBack = await serve(UNLISTED, ["sites"]);
+    await sim.db.chargers.delete("a");
+    await sim.sleep(5000);
+    expect(await incomplete()).toMatchObject({ state: "stuck", reason: expect.stringContaining("tables") });
+    await rolledBack.drain();
+    await serve(build(), ["sites"]);
+    await complete();
+    expect(await site("north").rows()).toEqual({ b: IDLE });
+  }));
+
+class NamedSite extends Site {
+  label = context().name;
+}
+
+test("lists become complete in a class whose constructor needs its object's name", () =>
+  play(async ({ serve, charger, site, sim }) => {
+    await serve(build(Charger, NamedSite));
+    await charger("a").move("north");
+    await sim.db.chargers.relist();
+    expect(await site("north").rows()).toEqual({ a: IDLE });
   }));
 
 test.each([3, 501])("a deleted list gets its %i rows again, and only a long one needs a check", (count) =>

@@ -10,7 +10,7 @@ import { InvalidValueError } from "../../../client/errors.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { LIST_ERASED, rowMethod } from "../../classes/listed.ts";
+import { ANY_ROW, LIST_ERASED, rowMethod } from "../../classes/listed.ts";
 import { outlineOfMigrations, outlineText } from "../../classes/outline.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import { admit } from "../../classes/releases/admission.ts";
@@ -144,6 +144,7 @@ export class Deploys {
       ...backend.definition.methods,
       // So the object of a list moves to a server that has the list, as it would for a new method.
       ...Array.from(backend.definition.declared?.lists.keys() ?? [], rowMethod),
+      ...(backend.definition.declared === null ? [ANY_ROW] : []),
       ...(backend.definition.lists.length > 0 ? [LIST_ERASED] : []),
     ]);
     const { release } = backend.definition;

@@ -13,8 +13,8 @@ import {
   TOKEN_FIELD,
   tokensOf,
 } from "../../../api/objects/lists.ts";
-import { type Answer, bytesOfText } from "../../../api/objects/messages.ts";
-import { LISTS_KEY } from "../../../api/objects/served.ts";
+import { type Answer, bytesOfText, textOf } from "../../../api/objects/messages.ts";
+import { LISTS_KEY, METHODS_KEY, SERVERS_KEY } from "../../../api/objects/served.ts";
 import type { Call } from "../../../api/types/call.ts";
 import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
@@ -25,6 +25,7 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { SINCE } from "../../../core/versions.ts";
+import { ANY_ROW, rowMethod } from "../../classes/listed.ts";
 import { read, write } from "../../classes/releases/published.ts";
 import { errorOf, recordOf } from "../../state/errors.ts";
 import { RequestSender } from "../caller/requests.ts";
@@ -46,7 +47,7 @@ const REST = { needed: 0, precaution: 4 };
 const CHECKED_SINCE: typeof SINCE.checkedLists = 13;
 
 const MIXED =
-  "The check waits until all servers have one version and one text of the listing, as after a deploy. Compile them alike.";
+  "The check waits until all servers have one version, one text of the listing, and its tables, as after a deploy. Compile them alike.";
 
 type Host = StoreBackend & { readonly deploys: Deploys; readonly serving: { readonly status: string } };
 
@@ -55,7 +56,12 @@ const readerOf =
   (keyspace, key, call) =>
     read({ caller, names: new Names(keyspace) }, call, key);
 
-const listingOf = ({ entries }: Server): string | undefined =>
+const mayRunCalls = ({ status, keys }: { status: string; keys: number }): boolean =>
+  status === "up" || keys > 0;
+
+const entriesIn = (value: Uint8Array): string[] => JSON.parse(textOf(value)) as string[];
+
+const listingOf = ({ entries }: Pick<Server, "entries">): string | undefined =>
   entries.find((entry) => entry.startsWith(LISTS_ENTRY))?.slice(LISTS_ENTRY.length);
 
 export class ListChecker {
@@ -96,6 +102,7 @@ export class ListChecker {
   async start(): Promise<void> {
     try {
       await this.#declare();
+      await this.#doubtOtherBuilds();
       await this.#tokens();
     } catch (error) {
       if (isTransient(error)) throw error;
@@ -112,6 +119,31 @@ export class ListChecker {
     if (listing?.digest === digest && listing.keyspace === keyspace) return;
     await this.#write(keyspace, hashCalls.remove([TOKEN_FIELD]));
     await this.#write(keyspace, hashCalls.set([[LISTING_FIELD, JSON.stringify(this.#listing)]]));
+  }
+
+  /**
+   * A server without the listing leaves the token alone, as in a rollback. But its entries stay after it has left,
+   * until the next server announces itself.
+   */
+  async #doubtOtherBuilds(): Promise<void> {
+    const { keyspace, digest } = this.#listing;
+    const servers = await this.#read(keyspace, METHODS_KEY, hashCalls.getAll());
+    if (servers.some(([, value]) => listingOf({ entries: entriesIn(value) }) !== digest))
+      await this.#write(keyspace, hashCalls.remove([TOKEN_FIELD]));
+  }
+
+  /** Whether a server of the lists' objects lacks a list. It ignores removals, and may change or erase the table. */
+  async #isListLacking(): Promise<boolean> {
+    for (const [keyspace, lists] of Map.groupBy(this.#listing.lists, (list) => list.keyspace)) {
+      const { servers } = await this.#read(keyspace, SERVERS_KEY, directoryCalls.info());
+      const names = servers.filter(mayRunCalls).map(({ name }) => name);
+      if (names.length === 0) continue;
+      const hasLists = (entries: string[]): boolean =>
+        entries.includes(ANY_ROW) || lists.every(({ table }) => entries.includes(rowMethod(table)));
+      const values = await this.#read(keyspace, METHODS_KEY, hashCalls.getMany(names));
+      if (values.some((value) => value !== null && !hasLists(entriesIn(value)))) return true;
+    }
+    return false;
   }
 
   /** Called four times a second. */
@@ -135,8 +167,9 @@ export class ListChecker {
     if (servers.some(({ id }) => id === "")) return;
     if (servers.find((each) => listingOf(each) !== undefined)?.name !== server) return this.stop();
     const listsAlike = servers.every((each) => listingOf(each) === this.#listing.digest);
+    const areAlike = listsAlike && !(await this.#isListLacking());
     // A check wakes objects, and must not lead them to a canary that would migrate them.
-    const mayCheck = listsAlike && servers.every(({ version }) => version === definition.version);
+    const mayCheck = areAlike && servers.every(({ version }) => version === definition.version);
     if (!mayCheck) this.stop();
     if (this.#running?.isPrecaution === false) return;
     if (listsAlike) await this.#declare();
@@ -148,7 +181,7 @@ export class ListChecker {
     if (this.#running !== null) return isComplete ? undefined : this.stop();
     if (last === null || last.problem === MIXED) this.#retry = { failures: 0, at: 0 };
     if (!mayCheck) {
-      if (last?.problem !== MIXED && !(isComplete && listsAlike))
+      if (last?.problem !== MIXED && !(isComplete && areAlike))
         await this.#record({ tokens, problem: MIXED });
     } else if (isComplete ? !this.#hasChecked : caller.driver.clock.now() >= this.#retry.at)
       void this.#check(tokens, isComplete).catch(this.#onError);
@@ -158,7 +191,7 @@ export class ListChecker {
   async #activeServers(): Promise<readonly Server[]> {
     const { directory, deploys } = this.#host;
     const active = (await directory.ask(directoryCalls.info())).servers
-      .filter(({ status, keys }) => status === "up" || keys > 0)
+      .filter(mayRunCalls)
       .sort((a, b) => Number(b.status === "up") - Number(a.status === "up") || a.lease - b.lease);
     const leases = active.map(({ lease }) => lease).join();
     const stays = ({ name }: Server): boolean => active.some((each) => each.name === name);
