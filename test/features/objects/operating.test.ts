@@ -655,6 +655,17 @@ test("messages are found by their receiver, which names their senders, and are r
   await expect(cli("object delete --match *:acme/* --wait 0s --yes")).rejects.toThrow(
     "a message of peers:fan waits for one",
   );
+  // The record of crashes outlasts its object, but does not count as one.
+  const login = { user: "root", password: PASSWORD };
+  const raw = await connect(cluster.url, { keyspaces: { peers: register<object>() }, ...login });
+  onTestFinished(() => raw.close());
+  const paused: Suspect = { kind: "timer", method: "add", crashes: 2, isRunning: false, at: 0, code: "" };
+  await db.peers.get("marked").call.add(1);
+  await db.peers.delete("marked");
+  await raw.peers.set(crashesKey("marked"), { paused });
+  expect((await list("peers")).objects).toContainEqual(
+    expect.objectContaining({ name: "marked", exists: false }),
+  );
   expect(await cli("object delete --match peers:* --wait 1s --yes")).toBe("deleted 2 objects\n");
 });
 

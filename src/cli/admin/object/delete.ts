@@ -101,8 +101,9 @@ async function existing({ url }: Reached, matching: readonly Matching[], session
       session.signal.throwIfAborted();
       session.onProgress(`counting in ${keyspace}`, { done: names.size, unit: "object" });
       const page = await data.get("/objects", { prefix, cursor, limit: 1000 });
-      for (const { name } of page.objects)
-        if (matches(binaryOf(`${keyspace}:${name}`))) names.add(`${keyspace}:${name}`);
+      // The listing also has absent objects in which servers have recently crashed.
+      for (const { name, exists } of page.objects)
+        if (exists && matches(binaryOf(`${keyspace}:${name}`))) names.add(`${keyspace}:${name}`);
       ({ cursor } = page);
     }
     if (names.size > 0) found.set(keyspace, names);
