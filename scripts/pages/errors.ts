@@ -22,7 +22,7 @@ clients the text of Redis, and others \`wrong-type\`, \`too-large\` or \`bad-req
 const HTTP_INTRODUCTION = `
 ## Only over HTTP
 
-These errors are all definite.
+These errors are definite, unless the body says otherwise for a method that has thrown.
 `;
 
 const anchored = (code: string): string => `<a id="${code}"></a>\`${code}\``;
