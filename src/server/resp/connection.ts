@@ -23,7 +23,7 @@ import { refusalOf } from "./authorise.ts";
 import { BlockingOperation } from "./blocking-operation.ts";
 import type { DataCommand } from "./command-facts.ts";
 import type { CommandTable } from "./command-table.ts";
-import { Dispatcher } from "./dispatcher.ts";
+import { CommandDispatcher } from "./dispatcher.ts";
 import { Intake } from "./intake.ts";
 import { KeptLocks } from "./kept-locks.ts";
 import { Multi, type MultiClient } from "./multi.ts";
@@ -145,7 +145,7 @@ export class RespConnection implements MultiClient {
   readonly order: CommandOrder;
   readonly runs = new Runs();
   readonly #multi: Multi = new Multi(this);
-  readonly #dispatcher: Dispatcher;
+  readonly #dispatcher: CommandDispatcher;
   readonly #window: Window;
   /** Whether the client writes command names in upper case. */
   isUpperCase = false;
@@ -181,7 +181,7 @@ export class RespConnection implements MultiClient {
     this.local = `${socket.localAddress ?? "?"}:${socket.localPort ?? 0}`;
     this.#parser = new RequestParser(this.#limits, this);
     this.#intake = new Intake(this, server.shared.pause);
-    this.#dispatcher = new Dispatcher(this, this.#multi, this.#intake, this.#slots);
+    this.#dispatcher = new CommandDispatcher(this, this.#multi, this.#intake, this.#slots);
     this.subscriberOutput = new SubscriberOutput(this, socket, this.#slots);
     this.subscriber = new Subscriber(server.node.channels, this.subscriberOutput, (why) => this.dismiss(why));
     this.keptLocks = new KeptLocks(server.node);

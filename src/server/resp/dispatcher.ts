@@ -35,7 +35,7 @@ interface Client extends MultiClient {
   begin(command: Command, args: Args, bytes: number): void;
 }
 
-export class Dispatcher {
+export class CommandDispatcher {
   readonly #client: Client;
   readonly #multi: Multi;
   readonly #intake: Intake;
