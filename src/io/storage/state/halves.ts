@@ -76,8 +76,9 @@ export class Halves<T extends Weighed> {
     return cached;
   }
 
-  clear(): void {
-    for (const name of [...this.#young.keys(), ...this.#old.keys()]) this.take(name);
+  /** Removes and returns all objects. */
+  clear(): T[] {
+    return [...this.#young.keys(), ...this.#old.keys()].map((name) => this.take(name)!);
   }
 
   age(): void {

@@ -11,6 +11,7 @@ test.each([
   { limit: 2000, ids: 40, longest: 100 },
   { limit: 40_000, ids: 2000, longest: 4 },
   { limit: 400_000, ids: 300, longest: 4000 },
+  { limit: 40_000_000, ids: 1000, longest: 400 },
 ])("a look-up finds the latest value, within $limit bytes", ({ limit, ids, longest }) => {
   const random = new SeededRandom(limit);
   const below = (end: number): number => Math.floor(random.next() * end);
@@ -51,6 +52,43 @@ test("what fits stays, and overwriting takes no more memory", () => {
   expect(packed.bytes).toBe(taken);
   expect(ids.filter((id) => text(packed.get(1, id)) !== `new ${id}`)).toEqual([]);
   expect(text(before)).toBe("old key:7");
+});
+
+test.each([
+  { what: "deleted", remove: (packed: PackedRecords, space: number) => packed.delete(space, "id") },
+  { what: "dropped with their spaces", remove: (packed: PackedRecords, space: number) => packed.drop(space) },
+  {
+    what: "outgrown",
+    remove(packed: PackedRecords, space: number) {
+      packed.set(space, "id", new Uint8Array(400));
+      packed.delete(space, "id");
+    },
+  },
+])("the room of records that were $what is used again, and the others stay", ({ remove }) => {
+  const packed = new PackedRecords(64 * MiB);
+  const lasting: string[] = [];
+  const addLasting = (): void => {
+    lasting.push(`key:${lasting.length}`);
+    packed.set(1, lasting.at(-1)!, bytes(lasting.at(-1)!.padEnd(200)));
+  };
+  for (let i = 0; i < 8000; i++) addLasting();
+  const taken = packed.bytes;
+  for (let space = 2; space < 50_000; space++) {
+    packed.set(space, "id", new Uint8Array(200));
+    if (space > 100) remove(packed, space - 99);
+    if (space % 100 === 0) addLasting();
+  }
+  expect(packed.bytes).toBeLessThan(1.3 * taken);
+  expect(lasting.filter((id) => text(packed.get(1, id)) !== id.padEnd(200))).toEqual([]);
+});
+
+test("records that have grown by a few bytes take little more memory", () => {
+  const packed = new PackedRecords(64 * MiB);
+  const [before, after] = [2000, 2010].map((length) => {
+    for (let i = 0; i < 2000; i++) packed.set(1, `key:${i}`, new Uint8Array(length));
+    return packed.bytes;
+  });
+  expect(after).toBeLessThan(1.3 * before!);
 });
 
 test("records that are read are evicted later than those that are only written", () => {

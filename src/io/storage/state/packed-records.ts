@@ -5,8 +5,9 @@
  *     hash -> table -> bucket of 16 slots -> place in a block:  | header | id | value | spare |
  *
  * A new value takes the place of the old one if it fits there, so readers get copies. Otherwise it is
- * appended. Once all blocks are full they are swept in turn, and what was read since the last sweep stays
- * (second chance).
+ * appended. The cache takes a new block only if none is half unused, so its size follows the records that
+ * exist, and not those that have come and gone. At its limit the blocks are swept in turn, and what was read
+ * since the last sweep stays (second chance).
  *
  * The hash is no secret. A hash has one slot and a look-up ends with its bucket, so ids that are made to
  * collide only push each other out.
@@ -48,12 +49,20 @@ const MAX_BUCKETS = 4096;
 const BUCKET_BITS = Math.log2(MAX_BUCKETS);
 /** The tables get this part of the memory at most. */
 const TABLE_SHARE = 1 / 8;
+/** A record that has outgrown its entry gets room to grow as much again so many times. */
+const SPARE_GROWTHS = 16;
+/** So many blocks are searched for the records of dropped spaces whenever one is full. */
+const SEARCHED_BLOCKS = 16;
+/** The records of further dropped spaces stay until they are evicted. */
+const MAX_DROPPED_SPACES = 16_384;
 
 class Block {
   readonly buffer: ArrayBuffer;
   readonly bytes: Uint8Array;
   readonly view: DataView;
   used = 0;
+  /** Bytes of the entries that have a slot. */
+  live = 0;
 
   constructor(length: number) {
     this.buffer = new ArrayBuffer(length);
@@ -71,6 +80,12 @@ export class PackedRecords {
   readonly #largestEntry: number;
   /** The block that is being filled. */
   #head = -1;
+  /** The numbers of the blocks that were at least half unused when they last lost an entry. */
+  readonly #sparse = new Set<number>();
+  /** Dropped spaces that wait for the next search of all blocks. */
+  #dropped = new Set<number>();
+  /** The present search: for which spaces, and how many blocks it has left. */
+  #search = { spaces: new Set<number>(), left: 0 };
   readonly #copies = new Slabs(BLOCK_BYTES);
 
   /** Memory is taken as it is needed, and not given back. */
@@ -103,8 +118,7 @@ export class PackedRecords {
     const place = table[slot + SLOTS]!;
     const { buffer, bytes, view } = this.#blocks[place >>> OFFSET_BITS]!;
     const at = offsetOf(place);
-    if (view.getUint32(at + SPACE_LOW) + view.getUint16(at + SPACE_HIGH) * 2 ** 32 !== space)
-      return undefined;
+    if (spaceAt(view, at) !== space) return undefined;
     if (view.getUint16(at + ID_LENGTH) !== id.length) return undefined;
     for (let i = 0, end = id.length; i < end; i++)
       if (bytes[at + HEADER_BYTES + i] !== codeAt(id, i)) return undefined;
@@ -137,7 +151,28 @@ export class PackedRecords {
     const hash = hashOf(space, id);
     const table = this.#tables[this.#tableOf(hash)]!;
     const slot = slotOf(table, hash, hash);
-    if (slot >= 0) table[slot] = 0;
+    if (slot >= 0) this.#release(table, slot);
+  }
+
+  /** The space's records will not be looked up again. */
+  drop(space: number): void {
+    if (this.#canGrow && this.#dropped.size < MAX_DROPPED_SPACES) this.#dropped.add(space);
+  }
+
+  get #canGrow(): boolean {
+    return this.#blocks.length < this.#maxBlocks;
+  }
+
+  #release(table: Int32Array, slot: number): void {
+    const place = table[slot + SLOTS]!;
+    const block = this.#blocks[place >>> OFFSET_BITS]!;
+    table[slot] = 0;
+    block.live -= sizeAt(block.view, offsetOf(place));
+    if (this.#canGrow && this.#isSparse(block)) this.#sparse.add(place >>> OFFSET_BITS);
+  }
+
+  #isSparse(block: Block): boolean {
+    return block.live * 2 <= this.#blockBytes;
   }
 
   #tableOf(hash: number): number {
@@ -151,16 +186,19 @@ export class PackedRecords {
     const slot = slotOf(table, hash, hash);
     if (slot >= 0) {
       const place = table[slot + SLOTS]!;
-      if (this.#blocks[place >>> OFFSET_BITS]!.view.getUint16(offsetOf(place) + SIZE) >= size) return place;
-      table[slot] = 0;
+      const old = sizeAt(this.#blocks[place >>> OFFSET_BITS]!.view, offsetOf(place));
+      if (old >= needed) return place;
+      this.#release(table, slot);
       // A record that grows, such as a page of a tree, would otherwise leave an entry behind at each flush.
-      size = Math.max(needed, Math.min(needed + (needed >> 1), this.#largestEntry) & -ALIGNMENT);
+      const spare = Math.min(needed >> 1, SPARE_GROWTHS * (needed - old));
+      size = Math.max(needed, Math.min(needed + spare, this.#largestEntry) & -ALIGNMENT);
     }
     const block = this.#blockWithRoom(size);
     const place = placeOf(this.#head, block.used);
     block.view.setInt32(block.used + HASH, hash);
     block.view.setUint16(block.used + SIZE, size);
     block.used += size;
+    block.live += size;
     this.#enter(hash, place);
     return place;
   }
@@ -173,7 +211,10 @@ export class PackedRecords {
       table = this.#tables[number] = doubled(table);
       slot = slotOf(table, hash, 0);
     }
-    if (slot < 0) slot = bucketOf(table, hash) + ((hash >>> 28) ^ (place % SLOTS));
+    if (slot < 0) {
+      slot = bucketOf(table, hash) + ((hash >>> 28) ^ (place % SLOTS));
+      this.#release(table, slot);
+    }
     table[slot] = hash;
     table[slot + SLOTS] = place;
   }
@@ -181,17 +222,48 @@ export class PackedRecords {
   #blockWithRoom(size: number): Block {
     const head = this.#head < 0 ? null : this.#blocks[this.#head]!;
     if (head !== null && head.used + size <= this.#blockBytes) return head;
-    this.#head = (this.#head + 1) % this.#maxBlocks;
-    if (this.#head === this.#blocks.length) this.#blocks.push(new Block(this.#blockBytes));
-    else this.#sweep(this.#head);
+    if (this.#canGrow) this.#head = this.#reclaim() ?? this.#blocks.push(new Block(this.#blockBytes)) - 1;
+    else this.#sweep((this.#head = (this.#head + 1) % this.#maxBlocks), "evict");
     return this.#blocks[this.#head]!;
   }
 
+  /** Frees half a block without evicting a record, and returns its number. */
+  #reclaim(): number | undefined {
+    this.#searchDropped();
+    for (const number of this.#sparse) {
+      this.#sparse.delete(number);
+      // The head may have been filled since.
+      if (!this.#isSparse(this.#blocks[number]!)) continue;
+      this.#sweep(number, "keep");
+      return number;
+    }
+    return undefined;
+  }
+
+  #searchDropped(): void {
+    if (this.#search.left === 0) {
+      this.#search = { spaces: this.#dropped, left: this.#dropped.size > 0 ? this.#blocks.length : 0 };
+      this.#dropped = new Set();
+    }
+    const search = this.#search;
+    for (let i = 0; i < SEARCHED_BLOCKS && search.left > 0; i++) {
+      const number = --search.left;
+      const { view, used } = this.#blocks[number]!;
+      for (let at = 0; at < used; at += sizeAt(view, at)) {
+        if (!search.spaces.has(spaceAt(view, at))) continue;
+        const hash = view.getInt32(at + HASH);
+        const table = this.#tables[this.#tableOf(hash)]!;
+        const slot = slotOf(table, hash, hash);
+        if (slot >= 0 && table[slot + SLOTS] === placeOf(number, at)) this.#release(table, slot);
+      }
+    }
+  }
+
   /**
-   * Moves what was read to the block's start and forgets the rest. Half of the block becomes free in any
-   * case, so one sweep is enough for any entry.
+   * Moves the records that stay to the block's start. Half of the block becomes free in any case, so one
+   * sweep is enough for any entry.
    */
-  #sweep(number: number): void {
+  #sweep(number: number, unread: "keep" | "evict"): void {
     const block = this.#blocks[number]!;
     const { bytes, view } = block;
     let kept = 0;
@@ -202,21 +274,25 @@ export class PackedRecords {
       const table = this.#tables[this.#tableOf(hash)]!;
       const slot = slotOf(table, hash, hash);
       if (slot < 0 || table[slot + SLOTS] !== placeOf(number, at)) continue;
-      if (marked === size || (kept + size) * 2 > this.#blockBytes) {
+      if ((marked === size && unread === "evict") || (kept + size) * 2 > this.#blockBytes) {
         table[slot] = 0;
         continue;
       }
       bytes.copyWithin(kept, at, at + size);
-      view.setUint16(kept + SIZE, size);
+      if (unread === "evict") view.setUint16(kept + SIZE, size);
       table[slot + SLOTS] = placeOf(number, kept);
       kept += size;
     }
-    block.used = kept;
+    block.used = block.live = kept;
   }
 }
 
 const sizeOf = (id: string, value: Uint8Array | null): number =>
   (HEADER_BYTES + id.length + (value === null ? ROOM_OF_ABSENT : value.length) + ALIGNMENT - 1) & -ALIGNMENT;
+
+const sizeAt = (view: DataView, at: number): number => view.getUint16(at + SIZE) & ~WAS_READ;
+const spaceAt = (view: DataView, at: number): number =>
+  view.getUint32(at + SPACE_LOW) + view.getUint16(at + SPACE_HIGH) * 2 ** 32;
 
 const placeOf = (block: number, offset: number): number => (block << OFFSET_BITS) | (offset / ALIGNMENT);
 const offsetOf = (place: number): number => (place & ((1 << OFFSET_BITS) - 1)) * ALIGNMENT;

@@ -1,5 +1,6 @@
 /** The cache follows flushes, also those that something overtakes. */
 import { expect, test } from "vitest";
+import { RecordCache } from "./record-cache.ts";
 import { apply, applyDrop, G1, TestNode } from "./state.testkit.ts";
 import { text } from "./world.testkit.ts";
 
@@ -68,4 +69,14 @@ test("a group that is emptied while its records are on their way stays empty", (
   node.wait<void>((done) => node.state.resetGroup(G1, done));
   node.clock.run(1000);
   expect([records.get("first", "9999"), records.get("second", "a")]).toEqual([undefined, undefined]);
+});
+
+test.each(["drop", "clear"] as const)("the cache does not grow by what has left it by %s", (removal) => {
+  const cache = new RecordCache(64 * 2 ** 20);
+  const part = cache.part();
+  for (let round = 0; round < 200; round++) {
+    for (let i = 0; i < 100; i++) part.add("space", `${i}`, new Uint8Array(500));
+    part[removal]("space");
+  }
+  expect(cache.bytes).toBeLessThan(2 ** 19);
 });

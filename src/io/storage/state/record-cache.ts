@@ -74,6 +74,10 @@ export class RecordCache {
     return ++this.#spaces;
   }
 
+  dropSpace(space: number): void {
+    this.#packed.drop(space);
+  }
+
   /** Null: the store is known to lack the record. */
   get(space: number, id: string): Uint8Array | null | undefined {
     const small = this.#packed.get(space, id);
@@ -152,14 +156,15 @@ export class CachePart {
     this.spaces.drop(space);
     this.heads.drop(space);
     this.ranks.drop(space);
-    this.#numbers.take(space);
+    const known = this.#numbers.take(space);
+    if (known !== undefined) this.#cache.dropSpace(known.number);
   }
 
   clear(): void {
     this.spaces.clear();
     this.heads.clear();
     this.ranks.clear();
-    this.#numbers.clear();
+    for (const { number } of this.#numbers.clear()) this.#cache.dropSpace(number);
   }
 
   age(): void {
