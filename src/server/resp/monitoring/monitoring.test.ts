@@ -3,6 +3,7 @@ import { memoryLog, type RunningServer, startServer, type TestClient, type Wire 
 import { FakeNode } from "../fake-node.testkit.ts";
 import { Shared } from "../shared.ts";
 import { Histogram } from "./monitoring.ts";
+import { Slowlog } from "./slowlog.ts";
 
 let running: RunningServer;
 let client: TestClient;
@@ -207,4 +208,13 @@ test("a process without file descriptors reports its last reading of memory", as
   });
   onTestFinished(() => usage.mockRestore());
   expect(await resident()).toBe(before);
+});
+
+test("the words of a slow command keep no larger buffer alive", () => {
+  const slowlog = new Slowlog();
+  const read = Buffer.alloc(65_536);
+  const args = [read.subarray(0, 2000), ...Array.from({ length: 40 }, () => read.subarray(0, 100))];
+  slowlog.add("mset", args, 20_000, { peer: "", name: "", isUpperCase: false });
+  const { words } = slowlog.latest(1)[0]!;
+  expect(words.map(({ buffer }) => buffer.byteLength)).toEqual(words.map(({ length }) => length));
 });

@@ -18,7 +18,8 @@ const MAX_WORDS = 32;
 const MAX_BYTES = 128;
 /** On a busy node every command is slow, so old entries are evicted in batches of this size. */
 const MAX_EXTRA_ENTRIES = 128;
-const REDACTED = Buffer.from("(redacted)");
+const encoder = new TextEncoder();
+const REDACTED = encoder.encode("(redacted)");
 
 /**
  * Arguments pin their read buffer, so they are copied, but only after this delay, by which a busy node has
@@ -109,7 +110,7 @@ function wordsOf(name: string, args: Args): readonly Uint8Array[] {
   if (lower === "auth" || lower === "hello") return [...words, ...args.map(() => REDACTED)];
   const shown = words.length + args.length > MAX_WORDS ? MAX_WORDS - 1 - words.length : args.length;
   for (let i = 0; i < shown; i++) words.push(shortened(args[i]!));
-  if (shown < args.length) words.push(Buffer.from(`... (${args.length - shown} more arguments)`));
+  if (shown < args.length) words.push(encoder.encode(`... (${args.length - shown} more arguments)`));
   return words;
 }
 
@@ -119,17 +120,15 @@ const namesSeen = new Map<string, readonly Uint8Array[]>();
 function wordsOfName(name: string): readonly Uint8Array[] {
   let words = namesSeen.get(name);
   if (words === undefined) {
-    words = name.split("|").map((part) => Buffer.from(part));
+    words = name.split("|").map((part) => encoder.encode(part));
     namesSeen.set(name, words);
   }
   return words;
 }
 
-/** A copy: an argument is a view of all that was read with it. */
+/** A copy with memory of its own: an argument is a view of all that was read with it, and a small Buffer of a pool. */
 function shortened(arg: Uint8Array): Uint8Array {
   if (arg.length <= MAX_BYTES) return new Uint8Array(arg);
-  return Buffer.concat([
-    arg.subarray(0, MAX_BYTES),
-    Buffer.from(`... (${arg.length - MAX_BYTES} more bytes)`),
-  ]);
+  const rest = encoder.encode(`... (${arg.length - MAX_BYTES} more bytes)`);
+  return new Uint8Array(Buffer.concat([arg.subarray(0, MAX_BYTES), rest]));
 }
