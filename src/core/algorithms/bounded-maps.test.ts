@@ -32,3 +32,16 @@ test("a RecentMap forgets an entry after two generations without a use", () => {
   map.age();
   expect(["read", "peeked", "idle"].filter((key) => map.has(key))).toEqual(["read"]);
 });
+
+test("a RecentMap keeps an unused entry for its lifetime, and drops it after two", () => {
+  const map = new RecentMap<string, number>(Infinity, 100);
+  const droppedAfter: number[] = [];
+  for (let now = 0; now < 1000; now++) {
+    map.expire(now);
+    map.set(`once ${now}`, now);
+    map.set("always", now);
+    while (!map.has(`once ${droppedAfter.length}`)) droppedAfter.push(now - droppedAfter.length);
+  }
+  expect([Math.min(...droppedAfter), Math.max(...droppedAfter)]).toEqual([102, 202]);
+  expect(map.has("always")).toBe(true);
+});

@@ -35,12 +35,16 @@ export class LruMap<Key, Value> extends Map<Key, Value> {
 /** Cheaper, for hot paths: two generations of `size` entries, of which the older is dropped as a whole. */
 export class RecentMap<Key, Value> {
   readonly #size: number;
+  readonly #lifetimeMs: number;
   #young = new Map<Key, Value>();
   #old = new Map<Key, Value>();
+  /** The time of the first `expire` in this generation. */
+  #youngSince = Infinity;
 
-  /** Without a size, only `age` evicts. */
-  constructor(size = Infinity) {
+  /** Without a size, only `age` and `expire` evict. */
+  constructor(size = Infinity, lifetimeMs = Infinity) {
     this.#size = size;
+    this.#lifetimeMs = lifetimeMs;
   }
 
   peek(key: Key): Value | undefined {
@@ -66,8 +70,18 @@ export class RecentMap<Key, Value> {
     this.#old.delete(key);
   }
 
+  /**
+   * Drops entries that were not used for the lifetime or longer. Call it before adding keys that may never come
+   * again, such as callers, which would otherwise take days to fill the map.
+   */
+  expire(now: number): void {
+    if (now - this.#youngSince > this.#lifetimeMs) this.age();
+    this.#youngSince = Math.min(this.#youngSince, now);
+  }
+
   /** Drops the entries that were not used since the previous call. */
   age(): void {
+    this.#youngSince = Infinity;
     this.#old = this.#young;
     this.#young = new Map();
   }

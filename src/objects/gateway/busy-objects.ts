@@ -18,7 +18,7 @@ interface Reporter {
 
 export class BusyObjects {
   readonly #core: Reporter;
-  readonly #answeredAt = new RecentMap<string, Millis>(KNOWN_OBJECTS);
+  readonly #answeredAt = new RecentMap<string, Millis>(KNOWN_OBJECTS, ANSWERED_MS);
   readonly #lateAt = new RecentMap<string, Millis>(KNOWN_OBJECTS);
 
   constructor(core: Reporter) {
@@ -26,7 +26,9 @@ export class BusyObjects {
   }
 
   onAnswered(key: string): void {
-    this.#answeredAt.set(key, this.#core.clock.now());
+    const now = this.#core.clock.now();
+    this.#answeredAt.expire(now);
+    this.#answeredAt.set(key, now);
   }
 
   /** A page has waited too long. Returns whether the object is busy, so that the page needs no report of its own. */

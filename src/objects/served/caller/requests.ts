@@ -46,6 +46,8 @@ import { GUESSED, Targets, UNOWNED } from "./targets.ts";
 
 const TICK_MS = 100;
 const KNOWN_OWNERS = 131_072;
+/** After so long without a call, the object's owner may be looked up again. */
+const OWNER_KEPT_MS = 600_000;
 /** Grows with the unanswered copies of a call: in a busy cluster, they would delay its commit. */
 const REPEATS: Backoff = { base: 500, cap: 8_000 };
 const BACKOFF: Backoff = { base: 2, cap: 200 };
@@ -122,7 +124,7 @@ export class RequestSender {
   readonly #lookups: Lookups;
   readonly #targets: Targets;
   /** May be outdated: a server, or its node, sends back the calls that are not for it. */
-  readonly #owners = new RecentMap<string, Owner>(KNOWN_OWNERS);
+  readonly #owners = new RecentMap<string, Owner>(KNOWN_OWNERS, OWNER_KEPT_MS);
   readonly #network: PeerNetwork;
   readonly #pending = new PendingMap<number, Pending>();
   readonly #lines = new PendingMap<string, CallLine>();
@@ -284,6 +286,7 @@ export class RequestSender {
           owner = this.#targets.guess(object) ?? (await this.#targets.find(object, false));
       }
       owner ??= (await this.#lookups.ask(object)).owners[0]!;
+      this.#owners.expire(this.#driver.clock.now());
       this.#owners.set(line.object, owner);
       line.isWaiting = false;
       line.lastError = null;

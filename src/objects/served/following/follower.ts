@@ -1,5 +1,6 @@
 /** A read-only copy of a served object's committed state, to which the owner sends one update after another. */
 import type { Answer } from "../../../api/objects/messages.ts";
+import { MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
@@ -50,7 +51,7 @@ export class ServedFollower implements ObjectFollower {
   readonly #memory: ObjectMemory;
   readonly #resident: Resident = { weight: 0, previous: null, next: null, isInUse: true, evict: () => false };
   readonly #closing = new AbortController();
-  readonly #lastCalls = new RecentMap<string, number>(MAX_CALLERS);
+  readonly #lastCalls = new RecentMap<string, number>(MAX_CALLERS, MAX_TIMEOUT_MS);
   /** As the owner has it, whose class may be older. */
   #copy: ObjectState | null = null;
   #ownersVersion = 0;
@@ -201,6 +202,7 @@ export class ServedFollower implements ObjectFollower {
 
   #advance({ calls, position }: Update, hasChanged: boolean): void {
     if (!hasChanged && this.isCurrent && position === this.position) return;
+    this.#lastCalls.expire(this.#followed.driver.clock.now());
     for (const [origin, sequence] of calls) this.#lastCalls.set(origin, sequence);
     this.position = position;
     this.isCurrent = true;

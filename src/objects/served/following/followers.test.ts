@@ -1,6 +1,9 @@
 /** Requests of followers that stay open for several updates, in virtual time. */
 import { expect, onTestFinished, test, vi } from "vitest";
+import { MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
+import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import { ACCESS } from "../../classes/access.ts";
+import { encodeValue } from "../../classes/encoding.ts";
 import { RequestSender } from "../caller/requests.ts";
 import { ServerHost } from "../host/host.ts";
 import { play, type Room } from "../room.testkit.ts";
@@ -51,4 +54,43 @@ test.each([
     await scene.sleep(wait);
     expect([texts(), follower.error]).toEqual([["first", "a", ...later], null]);
   })(),
+);
+
+test(
+  "servers, callers and followers forget the callers and objects that have not come again",
+  play(async (scene) => {
+    const set = vi.spyOn(RecentMap.prototype, "set");
+    onTestFinished(() => set.mockRestore());
+    // Each leap of the clocks ends the server's lease.
+    await following({ ...scene, serve: () => scene.serve({ onError: () => undefined }) });
+    const [visitor, args] = [encodeValue({ id: "ada" }), encodeValue([])];
+    const view = { name: "room", method: "texts", visitor, args, allow: undefined, rows: undefined };
+    const watch = scene.db.rooms[ACCESS]().watch!(
+      { ...view, previousRows: 0, maxBytes: 1e6 },
+      () => undefined,
+    );
+    await scene.until("the view is loaded", () => watch.isCurrent);
+    const visit = async (name: string): Promise<void> => {
+      await scene.db.rooms.get(name).call.say("hello");
+      const caller = scene.spawn(name, (db) => db.rooms.get("room").call.say("hello"));
+      await caller.ready();
+      caller.kill();
+      await scene.sleep(500);
+    };
+    set.mockClear();
+    await visit("once");
+    const noted = set.mock.calls.map(([key], at) => ({
+      key,
+      map: set.mock.contexts[at] as RecentMap<unknown, unknown>,
+    }));
+    for (let visits = 0; visits < 3; visits++) {
+      await scene.fastForward(MAX_TIMEOUT_MS + 1000);
+      set.mockClear();
+      await visit(`later ${visits}`);
+    }
+    const notAgain = noted.filter(({ key }) => !set.mock.calls.some(([later]) => later === key));
+    expect(notAgain.length).toBeGreaterThan(5);
+    // Operators can still look up the object's recent calls.
+    expect(notAgain.flatMap(({ key, map }) => map.peek(key) ?? [])).toMatchObject([{ method: "say" }]);
+  }),
 );

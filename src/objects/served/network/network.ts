@@ -5,7 +5,7 @@
 import { Packets, wholeBatchOf } from "../../../api/objects/packets.ts";
 import { CALLER_SUFFIX } from "../../../api/objects/served.ts";
 import { TO_SERVER } from "../../../api/wire/relay-messages.ts";
-import type { Caller } from "../../../client/calls/caller.ts";
+import { type Caller, MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
 import { closedError } from "../../../client/errors.ts";
 import type { Names } from "../../../client/schema/names.ts";
@@ -71,7 +71,7 @@ export class PeerNetwork {
     this.#ownServers = OWN_SERVERS.get(caller.driver) ?? new Map();
     OWN_SERVERS.set(caller.driver, this.#ownServers);
     if (heartbeats !== null) this.#ownServers.set(name, this);
-    this.#callers = heartbeats === null ? null : new RecentMap(KNOWN_CALLERS);
+    this.#callers = heartbeats === null ? null : new RecentMap(KNOWN_CALLERS, MAX_TIMEOUT_MS);
     this.#link = new RelayLink(caller.driver, names.keyspace, name, heartbeats, {
       onOpen: () => listener.onOpen(),
       onError: (error) => listener.onError(error),
@@ -116,6 +116,7 @@ export class PeerNetwork {
     if (this.#isClosed) return;
     this.#link.check();
     this.#packets.tick();
+    this.#callers?.expire(this.#caller.driver.clock.now());
   }
 
   /** Whether a message that was sent at this time, or its answer, may still be waiting behind others. */

@@ -40,7 +40,7 @@ export class Placement {
   readonly #isStreaming: (object: string) => boolean;
   /** The objects that a server or an operator has moved here on purpose. */
   readonly #movedHere = new Set<string>();
-  readonly #keptUntil = new RecentMap<string, Millis>(MAX_KEPT_OBJECTS);
+  readonly #keptUntil = new RecentMap<string, Millis>(MAX_KEPT_OBJECTS, KEEP_MS);
   readonly #loads = new WeakMap<UnloadedObject, "asking" | "leaving" | "staying">();
   #hasTraffic = false;
   #unserved = { keys: new Set<string>(), until: -Infinity };
@@ -53,7 +53,7 @@ export class Placement {
 
   onMovedHere(object: string): void {
     this.#movedHere.add(object);
-    this.#keptUntil.set(object, this.#now + KEEP_MS);
+    this.#keep(object);
   }
 
   onReleased(object: string): void {
@@ -63,7 +63,13 @@ export class Placement {
   /** A task of this server's release has come for the object. */
   onOwnTask(object: string): void {
     this.#hasTraffic = true;
-    this.#keptUntil.set(object, this.#now + KEEP_MS);
+    this.#keep(object);
+  }
+
+  #keep(object: string): void {
+    const now = this.#now;
+    this.#keptUntil.expire(now);
+    this.#keptUntil.set(object, now + KEEP_MS);
   }
 
   /** Whether the object must not be loaded yet. It then leaves, or is resumed. */

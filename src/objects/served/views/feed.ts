@@ -3,6 +3,7 @@
  * (SPEC.md).
  */
 import { type Answer, bytesOfText } from "../../../api/objects/messages.ts";
+import { MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
 import { notify } from "../../../client/user-code.ts";
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -97,7 +98,7 @@ class Watch implements ViewWatch {
 export class ViewFeed {
   isCurrent = false;
   error: Error | null = null;
-  readonly lastCalls = new RecentMap<string, number>(MAX_CALLERS);
+  readonly lastCalls = new RecentMap<string, number>(MAX_CALLERS, MAX_TIMEOUT_MS);
   readonly latestPosition: () => Promise<number>;
   readonly #followed: Followed;
   readonly #terms: FeedTerms;
@@ -238,6 +239,7 @@ export class ViewFeed {
     this.#silence?.cancel();
     this.#silence = null;
     for (const [id, first] of this.#unconfirmed) if (first <= serial) this.#unconfirmed.delete(id);
+    this.lastCalls.expire(this.#followed.driver.clock.now());
     for (const [origin, sequence] of calls) this.lastCalls.set(origin, sequence);
     const changed = new Set(changes.flatMap((change) => this.#change(change)));
     for (const watch of this.#watches.values()) {
