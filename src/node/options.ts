@@ -108,6 +108,8 @@ export interface NodeLimits {
   readonly compactForcedAtBytes: number;
   /** Age at which entries are dropped from a shorter log too, while all nodes are up. 0: never. */
   readonly compactAfter: Millis;
+  /** Memory of all groups' logs at which the longest are shortened. Not a user option: it follows the memory limit. */
+  readonly logMemoryBytes: number;
   /** Size of the node's whole log at which the oldest segments are freed. */
   readonly logRetainBytes: number;
   readonly logSegmentBytes: number;
@@ -273,6 +275,7 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   compactAtBytes: 4 * MIB,
   compactForcedAtBytes: 64 * MIB,
   compactAfter: 0,
+  logMemoryBytes: Infinity,
   logRetainBytes: 256 * MIB,
   logSegmentBytes: 16 * MIB,
   valueFileBytes: 64 * 1024,

@@ -32,7 +32,7 @@ import { limitReads } from "./options/heap.ts";
 import { type ServerOptions, formatAddress } from "./options/table.ts";
 import { machineOf } from "./options/machine.ts";
 import type { ProcessOptions } from "./options/process-plan.ts";
-import { containerMemory, memoryBounds, memoryShare } from "./options/memory.ts";
+import { containerMemory, logMemoryBytes, memoryBounds, memoryShare } from "./options/memory.ts";
 import { type ConnectionBudget, processBudget } from "./listeners/connection-budget.ts";
 import { canonicalFlags } from "./options/notification-flags.ts";
 import type { RespOptions } from "./options/resp-limits.ts";
@@ -416,6 +416,7 @@ function nodeOptions(
       watchHistoryBytes: options.limits.watchHistoryBytes,
       watchTotalBytes: options.limits.watchTotalBytes,
       watchHistoryChanges: options.limits.watchHistoryChanges,
+      logMemoryBytes: logMemoryBytes(options),
       ...options.storage,
     },
     loopLag: lag.lagMilliseconds,

@@ -269,6 +269,8 @@ export interface MergingMachine<Message, Record, Timer extends string> {
   readonly caughtUpIn: number | null;
   /** Bytes of this replica's log that the state store does not have yet. */
   readonly logBytes: number;
+  /** Up to here the log is compacted. */
+  readonly logStart: LogIndex;
   readonly lastIndex: LogIndex;
   readonly counts: MergingCounts;
   /** Null: no operation of this protocol waits for another replica. */

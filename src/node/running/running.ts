@@ -574,6 +574,7 @@ export class Running {
     this.slow.sweep();
     this.#sizes.sweep();
     this.#logSweep.tick(this.space.room);
+    if (this.#compaction.fitToMemory()) this.#loop.schedule();
     this.#upgradeStore();
     this.#host.requests.deadlines.findStalls();
     this.quarantine.sweep();

@@ -96,6 +96,10 @@ export abstract class ReplicaMachine<
     return null;
   }
 
+  get logStart(): LogIndex {
+    return this.replica.logStart;
+  }
+
   get logBytes(): number {
     return this.replica.logBytes;
   }

@@ -144,6 +144,10 @@ export class DeltaReplica<M, T extends string> {
     return this.#appliedIndex;
   }
 
+  get logStart(): LogIndex {
+    return this.#lastIndex - this.#entries.length;
+  }
+
   get logBytes(): number {
     return this.#logBytes;
   }

@@ -81,6 +81,10 @@ export class Paxos<Command, Result> {
     return this.#context.journal.lastIndex;
   }
 
+  get logStart(): LogIndex {
+    return this.#context.journal.log[0]!.index;
+  }
+
   get logBytes(): number {
     return this.#context.journal.logBytes;
   }

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { contradictions, defaultOptions } from "./table.ts";
 import { planProcesses } from "./process-plan.ts";
 import { MIB } from "./kinds.ts";
-import { fitToMemory, memoryBounds, memoryShare } from "./memory.ts";
+import { fitToMemory, logMemoryBytes, memoryBounds, memoryShare } from "./memory.ts";
 
 const unset = (): boolean => false;
 const DEFAULTS = defaultOptions();
@@ -19,6 +19,11 @@ test("memory bounds are fractions of the limit, unless they are set", () => {
     recordCacheBytes: 48 * MIB,
     recordIndexBytes: 256 * MIB,
   });
+});
+
+test("the logs share a part of the limit, which one of them may always fill up to its own", () => {
+  const under = (mebibytes: number): number => logMemoryBytes(fitToMemory(DEFAULTS, mebibytes * MIB, unset));
+  expect([0, 512, 128].map(under)).toEqual([Infinity, 8 * MIB, DEFAULTS.storage.compactAtBytes]);
 });
 
 test("the option overrides the container's limit", () => {

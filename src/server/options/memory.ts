@@ -63,6 +63,10 @@ export function memoryShare({ limits, processes }: ServerOptions, parts: number)
   return Math.ceil(shared / parts / MIB) * MIB;
 }
 
+/** For the logs of all shards, which are kept in memory too. One of them may always reach its own limit. */
+export const logMemoryBytes = (options: ServerOptions): number =>
+  Math.max(memoryShare(options, 48), options.storage.compactAtBytes);
+
 const valueOf = (options: ServerOptions, { section, name }: Share): number =>
   (options[section] as Readonly<Record<string, number>>)[name]!;
 

@@ -46,8 +46,6 @@ export class Cluster {
         MAIN,
         ...serveArguments(node),
         ...entryArguments({ initial: this.#nodes }),
-        // Otherwise the logs of quiet shards take longer than the run to fill.
-        "--storage-compact-after=5m",
       ]);
     const sites = SERVERS.map((name, index) => {
       const port = firstPort + 30 + index;

@@ -73,3 +73,53 @@ test("by default a short log keeps its old entries, from which a new replica als
   story.createKeyspace({ name: "quiet", shards: 1 });
   expect(Math.min(...writeQuietly(story, 16))).toBeGreaterThan(16 * 130);
 });
+
+const LOG_MEMORY_BYTES = 40_000;
+const BY_MEMORY = {
+  compactAtBytes: 2 ** 22,
+  compactForcedAtBytes: 100_000,
+  logMemoryBytes: LOG_MEMORY_BYTES,
+};
+
+/** Writes small entries, and returns how many of them the logs of n1 and n2 then keep, over all shards. */
+function entriesAfter(story: Story, keyspace: string, writes: number): number[] {
+  for (let i = 0; i < writes; i++) {
+    expect(story.do("n1", `set ${keyspace}:k${i} x`)).toBe("OK");
+    story.pass(100);
+  }
+  story.pass(4000);
+  const shards = story.statusOf("n1").replicas.filter((replica) => replica.keyspace === keyspace);
+  return ["n1", "n2"].map((name) =>
+    shards
+      .map(({ group }) => story.host(name).node!.running!.replicas.get(group)!.machine)
+      .reduce((sum, { lastIndex, logStart }) => sum + lastIndex - logStart, 0),
+  );
+}
+
+test.each(["raft", "chain", "paxos", "quorum"] as const)(
+  "the logs of %s shards share their memory, and a short log stays whole",
+  (replication) => {
+    const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION, limits: BY_MEMORY });
+    story.pass(5000);
+    story.createKeyspace({ name: "short", shards: 1 });
+    story.createKeyspace({ name: "long", shards: 3, replication });
+    const short = entriesAfter(story, "short", 4);
+    for (const entries of entriesAfter(story, "long", 200)) {
+      expect(entries).toBeGreaterThan(10);
+      expect(entries).toBeLessThan(LOG_MEMORY_BYTES / 400);
+    }
+    expect(entriesAfter(story, "short", 0)).toEqual(short);
+  },
+);
+
+test("the logs take more memory for a node that is down, within a limit, and that node catches up", () => {
+  const story = new Story({ defaultShards: 1, limits: BY_MEMORY });
+  story.createKeyspace({ name: "long", shards: 3 });
+  story.host("n3").crash();
+  expect(Math.min(...entriesAfter(story, "long", 300))).toBeGreaterThanOrEqual(300);
+  expect(Math.max(...entriesAfter(story, "long", 500))).toBeLessThan((6 * LOG_MEMORY_BYTES) / 400);
+  story.host("n3").start();
+  story.ready();
+  expect(Math.max(...entriesAfter(story, "long", 0))).toBeLessThan(LOG_MEMORY_BYTES / 400);
+  expect(story.do("n3", "strlen long:k499", { consistency: "stale" })).toBe(1);
+});

@@ -2,6 +2,9 @@
  * Keeps the node's log at its size. A checkpoint frees old segments by copying the entries that its group still has,
  * so it helps only while all groups together have much less than that size. Their own limits do not see to that:
  * there may be many groups, and entries that overwrite each other cause no flush.
+ *
+ * The entries are in memory too, where a small one takes several times its size. So under a memory limit the
+ * groups also share `logMemoryBytes`.
  */
 import type { GroupId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
@@ -9,6 +12,15 @@ import type { NodeContext } from "../../context.ts";
 import type { OrderedReplica } from "../log/ordered-replica.ts";
 import type { Replica } from "../replica.ts";
 import type { OpenStorage } from "./open-storage.ts";
+
+/** The objects and the allocation of an entry, beyond its size in the log. */
+const ENTRY_MEMORY_BYTES = 400;
+/** For replicas that lag or are down, the logs may take so many times `logMemoryBytes`. */
+const LAGGING_FACTOR = 6;
+
+const entriesOf = ({ machine }: Replica): number => machine.lastIndex - machine.logStart;
+const memoryOf = (replica: Replica): number =>
+  replica.machine.logBytes + entriesOf(replica) * ENTRY_MEMORY_BYTES;
 
 export class LogCompaction {
   readonly #node: NodeContext;
@@ -34,16 +46,45 @@ export class LogCompaction {
     return true;
   }
 
+  /** Call it once a second. False: no log had to be shortened. */
+  fitToMemory(): boolean {
+    const { logMemoryBytes } = this.#node.options.limits;
+    if (logMemoryBytes === Infinity) return false;
+    const forcedAtBytes = Math.max(LAGGING_FACTOR * logMemoryBytes, this.#storage.sizes.compactForcedAtBytes);
+    const wasLong = this.#areAllUp() && this.#halveLongest(logMemoryBytes, false);
+    return this.#halveLongest(forcedAtBytes, true) || wasLong;
+  }
+
+  /** A log within an equal share of the limit stays whole, so that a new replica can replay it. */
+  #halveLongest(limitBytes: number, isForced: boolean): boolean {
+    const replicas = [...this.#node.replicas.all()];
+    let excess = replicas.reduce((sum, replica) => sum + memoryOf(replica), -limitBytes);
+    if (excess <= 0) return false;
+    for (const replica of replicas.sort((a, b) => memoryOf(b) - memoryOf(a))) {
+      const before = memoryOf(replica);
+      if (excess <= 0 || before <= limitBytes / replicas.length) break;
+      const middle = replica.machine.lastIndex - Math.floor(entriesOf(replica) / 2);
+      this.#compact(replica, Math.min(this.#storage.state.storedIndex(replica.group), middle), isForced);
+      excess -= before - memoryOf(replica);
+    }
+    return true;
+  }
+
+  /** Only a leader knows what its peers lack, and a node that is down may lack old entries too. */
+  #areAllUp(): boolean {
+    const { table, isUp } = this.#node;
+    return table().catalog.nodes.every(({ id }) => isUp(id));
+  }
+
   /** A log is kept in memory, and that of a quiet group would grow until the next sweep (`log-sweep.ts`). */
   #dropOldEntries(replica: Replica, stored: LogIndex): boolean {
-    const { clock, table, isUp, options } = this.#node;
+    const { clock, options } = this.#node;
     const { compactAfter } = options.limits;
     if (compactAfter === 0) return false;
     const [at, earlier] = [clock.now(), this.#storedAt.get(replica)];
     if (earlier !== undefined && at - earlier.at < compactAfter) return false;
     this.#storedAt.set(replica, { at, stored });
-    // Only a leader knows what its peers lack, and a node that is down may lack old entries too.
-    if (earlier === undefined || !table().catalog.nodes.every(({ id }) => isUp(id))) return false;
+    if (earlier === undefined || !this.#areAllUp()) return false;
     this.#compact(replica, Math.min(stored, earlier.stored), false);
     return true;
   }
