@@ -1,10 +1,10 @@
 /**
- * What it costs to read values beyond the node's caches, from LevelDB and from shared files. Build first.
+ * What it costs to read values beyond the node's caches, from LevelDB and from slots. Build first.
  *
  *   node bench/micro/values.mjs [--sizes 4,8] [--mib 256] [--rounds 3]
  *
- * Sizes are in KiB. Keys are written in random order, which is the worst for scans of shared files. The cells are
- * microseconds for a value, without and with shared files, which take turns. "Evicted" begins with an empty page
+ * Sizes are in KiB. Keys are written in random order, which is the worst for scans of slots. The cells are
+ * microseconds for a value, without and with slots, which take turns. "Evicted" begins with an empty page
  * cache, which needs GNU dd.
  *
  * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
@@ -49,8 +49,8 @@ function document(bytes) {
 /** @param {number} nth */
 const keyOf = (nth) => Buffer.from(`\u0002grp1gen1\u0001kk${Math.imul(nth, 0x9e3779b1) >>> 0}`);
 
-/** @type {(folder: string, shares: boolean) => Promise<{ store: Store, close(): Promise<void> }>} */
-async function open(folder, shares) {
+/** @type {(folder: string, usesSlots: boolean) => Promise<{ store: Store, close(): Promise<void> }>} */
+async function open(folder, usesSlots) {
   const disk = new NodeDisk(folder, { openStore: openLevelStore });
   const checked = new CheckedStore(await call((done) => disk.openStore("state", done)), clock);
   checked.convert(() => true);
@@ -60,10 +60,13 @@ async function open(folder, shares) {
     clock,
     random: createNodeRandom(),
     minBytes: 64 * 1024,
+    maxListed: Infinity,
     isReadAlone: () => true,
+    demand: { uses: 0 },
   };
   const store = await call(openFiledStore.bind(null, options));
-  if (shares) store.share({ room: () => Infinity, admit: (_, done) => done(null) }, { uses: 0 }, Infinity);
+  if (usesSlots) store.useSlots();
+  store.fitTo({ room: () => Infinity, admit: (_, done) => done(null) });
   return { store, close: () => call((done) => store.close((error) => disk.release(() => done(error)))) };
 }
 
@@ -91,12 +94,12 @@ async function scan(store) {
   return count;
 }
 
-/** @type {(bytes: number, shares: boolean) => Promise<number[]>} */
-async function measure(bytes, shares) {
+/** @type {(bytes: number, usesSlots: boolean) => Promise<number[]>} */
+async function measure(bytes, usesSlots) {
   const folder = temporaryFolder("kvorum-values-");
   const keys = Math.ceil((flags.mib * MIB) / bytes);
   const values = Array.from({ length: Math.min(keys, (2 * MIB) / bytes) }, () => document(bytes));
-  let { store, close } = await open(folder, shares);
+  let { store, close } = await open(folder, usesSlots);
   for (let at = 0; at < keys; at += values.length) {
     const puts = values.map((value, i) => /** @type {const} */ ({ type: "put", key: keyOf(at + i), value }));
     await call(store.write.bind(store, puts));
@@ -109,7 +112,7 @@ async function measure(bytes, shares) {
   for (const [i, read] of [many, all, () => lookUp(store, keys, 300), many, all].entries()) {
     if (i >= 2) {
       await close();
-      ({ store, close } = await open(folder, shares));
+      ({ store, close } = await open(folder, usesSlots));
       const evict = ["-exec", "dd", "if={}", "iflag=nocache", "count=0", "status=none", ";"];
       execFileSync("find", [folder, "-ignore_readdir_race", "-type", "f", ...evict], { stdio: "ignore" });
     }

@@ -134,8 +134,6 @@ export const SINCE = {
   stableTombstones: 8,
   /** `KEEP` and `LOST` of `DIRECTORY.RELEASE`. */
   keptStates: 8,
-  /** Values in the state store may share files. */
-  sharedValueFiles: 8,
   /** The catalog marks nodes that do not answer. */
   downNodes: 8,
   /** A shard that resharding adds begins on the nodes of the shard that it takes keys from. */
@@ -200,4 +198,6 @@ export const SINCE = {
   undoneWrites: 13,
   /** A node that opens closed keys has the lists across objects checked. */
   checkedLists: 13,
+  /** Large values are stored in slots. */
+  valueSlots: 13,
 } as const;

@@ -74,10 +74,15 @@ export interface DiskFile {
   close(done: Done): void;
 }
 
-export interface NewFile {
-  /** The name must not exist yet. */
+export interface WrittenPart {
+  readonly offset: number;
+  readonly bytes: readonly Uint8Array[];
+}
+
+export interface FileWrite {
   readonly name: string;
-  readonly bytes: Bytes;
+  /** They do not overlap. */
+  readonly parts: readonly WrittenPart[];
 }
 
 /** One node's data directory. Paths are relative to it, with `/`. */
@@ -88,10 +93,10 @@ export interface Disk {
    */
   create(path: string, preallocate: number, done: Done<DiskFile>): void;
   /**
-   * Makes these files in one folder, durable with their names when done. Where that fails none is left; a
-   * crash may leave any part.
+   * Writes into these files of one folder, and creates those that are missing. All is durable when done. A failure or a
+   * crash may leave any part of it, but changes no other byte.
    */
-  write(folder: string, files: readonly NewFile[], done: Done): void;
+  write(folder: string, files: readonly FileWrite[], done: Done): void;
   open(path: string, done: Done<DiskFile>): void;
   /**
    * Replaces the file as a whole: the old or the new content is there after a crash, never a mixture. Durable
@@ -100,7 +105,7 @@ export interface Disk {
   replace(path: string, bytes: Uint8Array, done: Done): void;
   /** The whole content; `missing` when there is no such file. */
   readAll(path: string, done: Done<Uint8Array>): void;
-  /** Synchronous `readAll`, for commands; or what a file that never changes has of `part`. Throws `DiskError`. */
+  /** Synchronous `readAll`, for commands; or what the file has of `part`. Throws `DiskError`. */
   readNow(path: string, part?: FilePart): Uint8Array;
   /** Names (not paths) in a folder, sorted; an empty list when it does not exist. */
   list(folder: string, done: Done<readonly string[]>): void;
@@ -211,8 +216,8 @@ export interface Store {
 }
 
 /**
- * Removes the deleted values from the last shared value file whose number is below `below`. Answers with that number,
- * with 0 if there is no such file, or with null if it has to wait.
+ * Removes the deleted values from a part of the value files, the last one below the position `below`. Answers with its
+ * position, with 0 if there is no such part, or with null if it has to wait.
  */
 export type FileSweep = (below: number, done: Done<number | null>) => void;
 

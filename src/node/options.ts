@@ -113,7 +113,7 @@ export interface NodeLimits {
   /** Size of the node's whole log at which the oldest segments are freed. */
   readonly logRetainBytes: number;
   readonly logSegmentBytes: number;
-  /** Values from this size on are stored in files of their own. */
+  /** Values from this size on are stored in slots, outside LevelDB. */
   readonly valueFileBytes: number;
   readonly snapshotChunkBytes: number;
   /** Memory of one shard's changes that watchers can go back to. */

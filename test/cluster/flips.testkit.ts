@@ -19,7 +19,7 @@ const KEYSPACES = { default: "raft", named: "raft", gossip: "gossip", quorum: "q
 const KEYS = 600;
 const VALUE_BYTES = 3500;
 const BATCH = 200;
-/** For each part that a stop flushes: the first keep their values in tables, and the last in shared files. */
+/** For each part that a stop flushes: the first keep their values in tables, and the last in slots. */
 const VALUE_FILE_KIB = [1024, 1024, 1024, 1024, 32];
 const PARTS = VALUE_FILE_KIB.length + 1;
 

@@ -157,6 +157,7 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/cluster/flips-running-log.test.ts": ["src/io/storage/log"],
   "test/cluster/flips-running-store.test.ts": ["src/io/storage/state", "src/io/storage/leveldb"],
   "test/cluster/idle.test.ts": ["src/node/replicas"],
+  "test/cluster/large/slots.test.ts": ["src/io/storage/state/values"],
   "test/cluster/locks.test.ts": ["src/data/types/lock"],
   "test/cluster/merging.test.ts": ["src/node/replicas/merging"],
   "test/cluster/mesh.test.ts": ["src/node/network/mesh"],

@@ -29,7 +29,7 @@ export function descriptorLimit(): number | null {
   return typeof soft === "number" ? soft : null;
 }
 
-/** How many value files are kept open, out of the `limit` of the process: up to 16 GiB of them. */
+/** How many value files are kept open, out of the `limit` of the process. */
 export const valueDescriptors = (limit: number | null): number =>
   Math.min(8192, Math.ceil((limit ?? Infinity) / 16));
 

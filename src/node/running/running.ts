@@ -10,6 +10,7 @@ import type { HandoverStatus } from "../../api/status.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { Failure } from "../../core/reply.ts";
+import { SINCE } from "../../core/versions.ts";
 import { OLDEST_PEER_VERSION } from "../../core/world.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
 import type { Gone } from "../../core/gone.ts";
@@ -606,7 +607,8 @@ export class Running {
     if (this.context.table().clusterVersion < OLDEST_PEER_VERSION) return;
     const { state } = this.storage;
     state.addChecksums(() => !this.space.isFull);
-    state.shareFiles(() => this.space.room);
+    if (this.context.table().clusterVersion >= SINCE.valueSlots) state.useSlots();
+    state.fitValuesTo(() => this.space.room);
     const hasTables = !state.removeSymbolTables(() => this.space.spareAt(this.context.self) > 0);
     if (hasTables !== this.#hasSymbolTables)
       this.context.logger.info(

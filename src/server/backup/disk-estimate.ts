@@ -1,6 +1,7 @@
 /** Estimates the disk space that keys will take in a replica, for restores and imports. */
 import { deflateRawSync } from "node:zlib";
 import { STATE_LIMITS } from "../../io/storage/state/state-store.ts";
+import { slotBytesOf } from "../../io/storage/state/values/slot-file.ts";
 
 const SAMPLE = { firstBytes: 16 * 1024, share: 1 / 256, maxBytes: 1024 * 1024 } as const;
 /** The store's compression is faster than deflate, and leaves up to this many times as much. */
@@ -8,7 +9,7 @@ const WORSE_THAN_DEFLATE = 2;
 const BEST_RATIO = 1 / 8;
 
 export class DiskEstimate {
-  /** Large values have files of their own, which are not compressed. Shared files only take spare room. */
+  /** Large values have slots, which are not compressed. Smaller values get slots only in spare room. */
   #inFiles = 0;
   #inTables = 0;
   readonly #sample: Uint8Array[] = [];
@@ -20,7 +21,7 @@ export class DiskEstimate {
     const wanted = Math.min(SAMPLE.firstBytes + SAMPLE.share * this.#inTables, SAMPLE.maxBytes);
     for (const value of values) {
       if (value.length >= STATE_LIMITS.fileBytes) {
-        this.#inFiles += value.length;
+        this.#inFiles += slotBytesOf(value.length);
         this.#inTables -= value.length;
       } else if (this.#sampled < wanted && value.length > 0) {
         // A copy, since the value may be part of a large buffer.

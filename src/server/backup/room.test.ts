@@ -33,7 +33,7 @@ test.each<[string, number[][], Omit<TargetDisk, "node" | "room">, number]>([
 test.each<[string, (at: number) => Uint8Array, number]>([
   ["random values in full", (at) => createHash("sha512").update(String(at)).digest(), 1],
   ["repetitive values as compressed", () => new Uint8Array(1000), 1 / 8],
-  ["large values in full", () => new Uint8Array(100_000), 1],
+  ["large values as their slots", () => new Uint8Array(100_000), 106_496 / 100_000],
 ])("the estimate counts %s", (_, valueOf, share) => {
   const estimate = new DiskEstimate();
   const values = Array.from({ length: 100 }, (_value, at) => valueOf(at));

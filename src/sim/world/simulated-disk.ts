@@ -3,9 +3,9 @@
  * source, so that one seed replays one history. It outlives its node: `crash` drops unsynced data and never
  * completes pending operations or calls on open handles, and the node's next incarnation finds what survived.
  */
-import { joined } from "../../core/encoding/pieces.ts";
+import { concat } from "../../core/encoding/pieces.ts";
 import { DiskError } from "../../core/world.ts";
-import type { Clock, Disk, DiskFile, Done, FilePart, NewFile, Random, Store } from "../../core/world.ts";
+import type { Clock, Disk, DiskFile, Done, FilePart, FileWrite, Random, Store } from "../../core/world.ts";
 import { NO_DISK_FAULTS } from "./disk-faults.ts";
 import type { DiskFaults } from "./disk-faults.ts";
 import { checkPath } from "../../io/storage/disk/paths.ts";
@@ -73,39 +73,44 @@ export class SimulatedDisk implements Disk {
     });
   }
 
-  write(folder: string, files: readonly NewFile[], done: Done): void {
-    const writes = files.map(({ name, bytes }) => {
+  write(folder: string, files: readonly FileWrite[], done: Done): void {
+    const writes = files.flatMap(({ name, parts }) => {
       const path = `${folder}/${name}`;
       checkPath(path);
-      return { path, whole: { type: "write", position: 0, bytes: joined(bytes).slice() } as const };
+      return parts.map(({ offset, bytes }) => {
+        const whole = { type: "write", position: offset, bytes: new Uint8Array(concat(bytes)) } as const;
+        return { path, whole };
+      });
     });
-    const put = (path: string, parts: readonly Change[]): void => {
-      const content = new SimulatedContent(0);
+    const put = (path: string, parts: readonly Change[]): SimulatedContent => {
+      const content = this.#files.get(path) ?? new SimulatedContent(0);
       for (const part of parts) content.change(part);
-      content.sync();
       this.#files.set(path, content);
+      return content;
     };
     const { random } = this.#device;
+    const leave = (): void => {
+      for (const { path, whole } of writes) {
+        const lot = random.next();
+        if (lot >= 0.3) put(path, lot < 0.6 ? [whole] : tear(whole, random, this.#device.faults.sectorBytes));
+      }
+    };
     this.#changeNames("create", done, {
-      leave: () => {
-        for (const { path, whole } of writes) {
-          const lot = random.next();
-          if (this.#files.has(path) || lot < 0.3) continue;
-          put(path, lot < 0.6 ? [whole] : tear(whole, random, this.#device.faults.sectorBytes));
-        }
-      },
+      leave,
       check: () => {
-        const there = writes.find(({ path }) => this.#files.has(path));
-        if (there !== undefined) return new DiskError("io", there.path, "EEXIST: the file exists already");
-        const total = files.reduce((sum, { bytes }) => sum + bytes.length, 0);
-        return (
-          this.#device.noRoomFor(total, folder) ??
-          this.#device.writeFault(folder) ??
-          this.#device.syncFault(folder)
-        );
+        let needed = 0;
+        for (const [path, parts] of Map.groupBy(writes, (each) => each.path)) {
+          const size = this.#files.get(path)?.size ?? 0;
+          for (const { position, bytes } of parts.map(({ whole }) => whole))
+            if (position >= size || this.#device.faults.copyOnWrite) needed += bytes.length;
+        }
+        const refusal = needed > 0 ? this.#device.noRoomFor(needed, folder) : null;
+        const fault = refusal ?? this.#device.writeFault(folder) ?? this.#device.syncFault(folder);
+        if (fault !== refusal) leave();
+        return fault;
       },
       finish: () => {
-        for (const { path, whole } of writes) put(path, [whole]);
+        for (const { path, whole } of writes) put(path, [whole]).sync();
       },
     });
   }

@@ -9,7 +9,7 @@ export const upTo = (length: number): number[] => Array.from({ length }, (_, i) 
 
 /** A *batch* of so many records is one hash, the table of one object, or plain keys with a common prefix. */
 export const SLOTS = upTo(64);
-/** Fields and rows of this size are stored in LevelDB. Plain keys may share value files. */
+/** Fields and rows of this size are stored in LevelDB. Plain keys may get slots. */
 export const VALUE_BYTES = 4096;
 const BATCHES_AT_ONCE = 8;
 const NOISE = Buffer.from(new SimulatedRandom("noise").bytes(1 << 20)).toString("base64");

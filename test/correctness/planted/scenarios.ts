@@ -1,7 +1,8 @@
 /** Names, describes and runs the scenarios in which planted bugs are caught. */
 import { runSimulation } from "../../../src/cli/tools/sim/run.ts";
 import { ProofFuzz } from "../../../src/data/types/ledger/fuzz.testkit.ts";
-import { CollectorFuzz } from "../../../src/io/storage/state/values/shared-files.testkit.ts";
+import { CollectorFuzz } from "../../../src/io/storage/state/values/old-data/old-files.testkit.ts";
+import { SlotFuzz } from "../../../src/io/storage/state/values/slots.testkit.ts";
 import { FuzzCluster as ActiveFuzz } from "../../../src/protocols/active/fuzz.testkit.ts";
 import { FuzzCluster as ChainFuzz } from "../../../src/protocols/chain/fuzz.testkit.ts";
 import { PaxosFuzz } from "../../../src/protocols/paxos/fuzz.testkit.ts";
@@ -141,6 +142,7 @@ export type ScenarioName =
 const FUZZERS = {
   proofs: ProofFuzz,
   collector: CollectorFuzz,
+  slots: SlotFuzz,
   raft: RaftFuzz,
   "raft-far-apart": class extends RaftFuzz {
     constructor(seed: number) {
@@ -198,7 +200,8 @@ export function describeScenario(name: ScenarioName): string {
     return "a swarm in which a backup follows a creation and reshardings, under crashes";
   if (name === "joining") return "a swarm in which nodes join and die, beside creations and reshardings";
   if (name === "proofs") return "the fuzzer of a ledger's proofs, against the definitions of RFC 6962";
-  if (name === "collector") return "the fuzzer of shared value files and their collector, against a map";
+  if (name === "slots") return "the fuzzer of large values in slots, against a map";
+  if (name === "collector") return "the fuzzer of old value files and their collector, against a map";
   if (isFuzzer(name)) return "the fuzzer of the protocol alone, with the invariants of its specification";
   if (name === "idle-outage") return "a shard without clients whose replicas are cut off from each other";
   if (name === "members")

@@ -6,7 +6,7 @@ import { inParallel } from "../../../src/server/backup/attempts.ts";
 import { SimulatedRandom } from "../../../src/sim/simulated-random.ts";
 import { WAIT_LIMIT_MS } from "./host.ts";
 
-/** The sizes reach LevelDB, shared value files, and value files of their own. */
+/** The sizes reach LevelDB, the slots that need a busy flush, and those that do not. */
 const KINDS = [
   { type: "string", bytes: 30, writers: 16 },
   { type: "string", bytes: 10_000, writers: 32 },

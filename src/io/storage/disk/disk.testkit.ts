@@ -1,6 +1,5 @@
 /** What every disk must do, the real one and its twin. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Pieces } from "../../../core/encoding/pieces.ts";
 import type { DiskError, DiskFile, Done } from "../../../core/world.ts";
 import { writeDurably } from "./durable-file.ts";
 import type { TestWorld } from "./test-world.testkit.ts";
@@ -124,30 +123,37 @@ export function describeDisk(name: string, makeWorld: () => TestWorld): void {
         expect(await call((done) => disk.list("folder", done))).toEqual(["file"]);
       });
 
-      test("files written as a whole are there as they were given", async () => {
-        // More than one part, and not a multiple of it.
+      test("files that are written for the first time are there as they were given", async () => {
+        // More than one sync, and not a multiple of it.
         const bytes = Uint8Array.from({ length: 2_200_001 }, (_, i) => i % 251);
-        const files = ["a", "b", "c", "d", "e"].map((name, i) => ({
-          name,
-          bytes: bytes.subarray(i * 500_000),
-        }));
-        await call((done) => disk.write("folder", [...files, { name: "f", bytes: text("") }], done));
-        expect(await call((done) => disk.list("folder", done))).toEqual(["a", "b", "c", "d", "e", "f"]);
-        for (const file of files) {
-          expect(Buffer.compare(disk.readNow(`folder/${file.name}`), file.bytes)).toBe(0);
-        }
-        expect(await call((done) => disk.readAll("folder/f", done))).toHaveLength(0);
+        const contents = ["a", "b", "c", "d", "e"].map(
+          (name, i) => [name, bytes.subarray(i * 500_000)] as const,
+        );
+        const files = contents.map(([name, content]) => ({ name, parts: [{ offset: 0, bytes: [content] }] }));
+        await call((done) => disk.write("folder", files, done));
+        expect(await call((done) => disk.list("folder", done))).toEqual(["a", "b", "c", "d", "e"]);
+        for (const [name, content] of contents)
+          expect(Buffer.compare(disk.readNow(`folder/${name}`), content)).toBe(0);
         expect([...disk.readNow("folder/a", { offset: 252, length: 2 })]).toEqual([1, 2]);
         expect(disk.readNow("folder/a", { offset: bytes.length - 1, length: 5 })).toHaveLength(1);
         expect(() => disk.readNow("folder/g")).toThrow("ENOENT");
       });
 
-      test("a file is written from pieces of any size", async () => {
-        const parts = [7, 2 ** 20 - 7, 900_000, 2_500_000, 1].map((length, i) =>
-          Buffer.alloc(length, `${i}ab`),
-        );
-        await call((done) => disk.write("folder", [{ name: "a", bytes: new Pieces(parts) }], done));
-        expect(Buffer.compare(disk.readNow("folder/a"), Buffer.concat(parts))).toBe(0);
+      test("a part is written from pieces of any size and number", async () => {
+        const lengths = [7, 2 ** 21 - 7, 900_000, 2_500_000, ...Array.from({ length: 1500 }, () => 3)];
+        const bytes = lengths.map((length, i) => Buffer.alloc(length, `${i}ab`));
+        await call((done) => disk.write("folder", [{ name: "a", parts: [{ offset: 0, bytes }] }], done));
+        expect(Buffer.compare(disk.readNow("folder/a"), Buffer.concat(bytes))).toBe(0);
+      });
+
+      test("parts of a file are overwritten and appended, also after it was read", async () => {
+        const read = (): string =>
+          new TextDecoder().decode(disk.readNow("folder/a", { offset: 0, length: 20 }));
+        await call((done) => disk.replace("folder/a", text("0123456789"), done));
+        expect(read()).toBe("0123456789");
+        const parts = [1, 3, 6, 9].map((offset) => ({ offset, bytes: [text("a"), text("b")] }));
+        await call((done) => disk.write("folder", [{ name: "a", parts }], done));
+        expect(read()).toBe("0abab5ab8ab");
       });
 
       test.each<[string, (done: Done) => void]>([
@@ -157,18 +163,10 @@ export function describeDisk(name: string, makeWorld: () => TestWorld): void {
         ["moved with its folder", (done) => disk.move("folder", "other", done)],
       ])("no part is read from a file that was %s", async (_, takeAway) => {
         const read = (): Uint8Array => disk.readNow("folder/a", { offset: 1, length: 2 });
-        await call((done) => disk.write("folder", [{ name: "a", bytes: text("old") }], done));
+        await call((done) => disk.replace("folder/a", text("old"), done));
         expect(read()).toHaveLength(2);
         await call(takeAway);
         expect(read).toThrow("ENOENT");
-      });
-
-      test("of files of which one cannot be written none is left, and no other one is replaced", async () => {
-        await call((done) => disk.replace("folder/c", text("old"), done));
-        const files = ["a", "b", "c", "d", "e"].map((name) => ({ name, bytes: text("new") }));
-        await expect(call((done) => disk.write("folder", files, done))).rejects.toEqual(kind("io"));
-        expect(await call((done) => disk.list("folder", done))).toEqual(["c"]);
-        expect(new TextDecoder().decode(disk.readNow("folder/c"))).toBe("old");
       });
 
       test("a removed file is gone", async () => {

@@ -1,9 +1,8 @@
 /** Durable creation of files and directory entries on the real disk. */
 import * as fs from "node:fs";
-import { dirname, join } from "node:path";
-import { type Bytes, Pieces } from "../../../core/encoding/pieces.ts";
+import { dirname } from "node:path";
 import { DiskError } from "../../../core/world.ts";
-import type { Done, NewFile } from "../../../core/world.ts";
+import type { Done } from "../../../core/world.ts";
 import { HAS_DIRECT_WRITES, SYNCS_FOLDERS } from "../../world/platform/files.ts";
 import { PRIVATE_FILE } from "../private.ts";
 import { diskError, syncError, syncOrFullError } from "./disk-errors.ts";
@@ -18,32 +17,8 @@ type PartFrom = (position: number) => Uint8Array;
  * values are large.
  */
 const PART_BYTES = 1024 * 1024;
-/** One less than libuv has threads, so that the log finds a free one. */
-const FILES_AT_ONCE = 3;
 
 let zeros: Uint8Array | null = null;
-/** Unused buffers in which pieces are joined. New ones for each file would cause full garbage collections. */
-const spareBuffers: Uint8Array[] = [];
-
-function partOf(bytes: Bytes, position: number, buffer: Uint8Array): Uint8Array {
-  if (!(bytes instanceof Pieces)) return bytes.subarray(position, position + PART_BYTES);
-  let at = -position;
-  for (const piece of bytes.parts) {
-    const end = at + piece.length;
-    if (at >= 0 && end <= PART_BYTES) buffer.set(piece, at);
-    else if (end > 0) buffer.set(piece.subarray(Math.max(0, -at), PART_BYTES - at), Math.max(0, at));
-    if (end >= PART_BYTES) return buffer;
-    at = end;
-  }
-  return buffer.subarray(0, at);
-}
-
-/** Like `createFilled`, with zeros. They are never read, so they bypass the page cache. */
-export function createZeros(full: string, length: number, done: Done<number>): void {
-  const slice = (zeros ??= alignedBytes(PART_BYTES));
-  const zerosFrom = (position: number): Uint8Array => slice.subarray(0, length - position);
-  createFilled(full, length, zerosFrom, done, (then) => fillDirectly(full, zerosFrom, then));
-}
 
 /**
  * Writes with direct I/O as far as the file system allows, and reports the bytes written. The rest is left to
@@ -73,16 +48,12 @@ function fillDirectly(full: string, partFrom: PartFrom, done: (filled: number) =
 }
 
 /**
- * Creates `full` exclusively and syncs it, but not its name; leaves nothing behind when it fails. `begin`:
- * writes the first bytes in its own way, and tells how many.
+ * Creates `full` exclusively, fills it with zeros and syncs it, but not its name; leaves nothing behind when it fails.
+ * The zeros are never read, so they bypass the page cache.
  */
-function createFilled(
-  full: string,
-  length: number,
-  partFrom: PartFrom,
-  done: Done<number>,
-  begin = (then: (filled: number) => void): void => then(0),
-): void {
+export function createZeros(full: string, length: number, done: Done<number>): void {
+  const slice = (zeros ??= alignedBytes(PART_BYTES));
+  const partFrom: PartFrom = (position) => slice.subarray(0, length - position);
   fs.open(full, "wx+", PRIVATE_FILE, (openCause, descriptor) => {
     if (openCause !== null) {
       done(diskError(full, openCause));
@@ -109,7 +80,7 @@ function createFilled(
         }
       });
     };
-    begin(fill);
+    fillDirectly(full, partFrom, fill);
   });
 }
 
@@ -127,70 +98,6 @@ export function closeAndRemove(
       else done(new DiskError(error.kind, full, `${error.message}; and not removed: ${cause.message}`));
     });
   });
-}
-
-/**
- * Writes several files concurrently, as each mostly waits for the disk, then syncs all their names together.
- */
-export function writeFiles(folder: string, files: readonly NewFile[], done: Done): void {
-  const made: string[] = [];
-  let next = 0;
-  let lanes = FILES_AT_ONCE;
-  let failure: DiskError | null = null;
-  const removeMade = (): void => {
-    const full = made.pop();
-    if (full === undefined) {
-      done(failure);
-      return;
-    }
-    fs.unlink(full, (cause) => {
-      if (cause !== null) {
-        const { kind, message } = failure!;
-        failure = new DiskError(kind, full, `${message}; and not removed: ${cause.message}`);
-      }
-      removeMade();
-    });
-  };
-  const fail = (error: DiskError): void => {
-    failure ??= error;
-  };
-  const ended = (): void => {
-    if (failure !== null) {
-      removeMade();
-      return;
-    }
-    syncFolder(folder, (error) => {
-      if (error === null) done(null);
-      else {
-        fail(error);
-        removeMade();
-      }
-    });
-  };
-  const writeNext = (): void => {
-    const file = failure === null ? files[next++] : undefined;
-    if (file === undefined) {
-      if (--lanes === 0) ended();
-      return;
-    }
-    const full = join(folder, file.name);
-    const buffer = spareBuffers.pop() ?? Buffer.allocUnsafeSlow(PART_BYTES);
-    const partFrom: PartFrom = (position) => partOf(file.bytes, position, buffer);
-    createFilled(full, file.bytes.length, partFrom, (error, descriptor) => {
-      spareBuffers.push(buffer);
-      if (error !== null) {
-        fail(error);
-        writeNext();
-        return;
-      }
-      made.push(full);
-      fs.close(descriptor!, (cause) => {
-        if (cause) fail(diskError(full, cause));
-        writeNext();
-      });
-    });
-  };
-  for (let i = 0; i < FILES_AT_ONCE; i++) writeNext();
 }
 
 /** Writes a whole file and syncs it. */

@@ -6,17 +6,18 @@ import * as fs from "node:fs";
 import { dirname, join, sep } from "node:path";
 import { callbackify } from "node:util";
 import { DiskError } from "../../../core/world.ts";
-import type { Disk, DiskFile, Done, FilePart, NewFile, Store } from "../../../core/world.ts";
+import type { Disk, DiskFile, Done, FilePart, FileWrite, Store } from "../../../core/world.ts";
 import { isHeldByOthers } from "../../world/platform/files.ts";
 import { renameThen } from "../../world/platform/rename.ts";
 import { type Volume, volumeOf } from "../../world/platform/volume.ts";
 import { descriptorLimit, valueDescriptors } from "../descriptors.ts";
 import { PRIVATE_FOLDER } from "../private.ts";
 import { diskError } from "./disk-errors.ts";
-import { closeAndRemove, createZeros, syncFolder, syncFolders, writeFiles, writeWhole } from "./new-files.ts";
+import { closeAndRemove, createZeros, syncFolder, syncFolders, writeWhole } from "./new-files.ts";
 import { NodeFile } from "./node-file.ts";
 import { OpenFiles } from "./open-files.ts";
 import { WritePace } from "./write-pace.ts";
+import { writeFiles } from "./written-files.ts";
 import { OperationQueue } from "./operation-queue.ts";
 import { checkPath } from "./paths.ts";
 
@@ -32,15 +33,20 @@ export interface NodeDiskOptions {
 /** The suffix of the file that `replace` writes first. One left by a crash is overwritten next time. */
 const TEMPORARY = ".tmp";
 
+const writeAll = callbackify(writeFiles);
 const measureVolume = callbackify(volumeOf);
 
 export class NodeDisk implements Disk {
   readonly #syncedPace = new WritePace();
+  /** For the writes of `write`, which only reach the page cache. */
+  readonly #cachedPace = new WritePace();
   readonly #root: string;
   readonly #openFiles: OpenFiles;
   readonly #openStore: NodeDiskOptions["openStore"];
   /** Folders known to exist. */
   readonly #folders = new Set<string>();
+  /** Files that `write` has made durable with their names. An earlier process may have died before it did so. */
+  readonly #named = new Set<string>();
   /** One `replace` of a file at a time: they share the temporary file. */
   readonly #replacing = new Map<string, OperationQueue>();
 
@@ -79,11 +85,18 @@ export class NodeDisk implements Disk {
     });
   }
 
-  write(folder: string, files: readonly NewFile[], done: Done): void {
+  write(folder: string, files: readonly FileWrite[], done: Done): void {
     const full = this.#resolve(folder);
+    const paths = files.map(({ name }) => join(full, name));
     this.#ensureFolder(full, (folderError) => {
-      if (folderError === null) writeFiles(full, files, done);
-      else done(folderError);
+      if (folderError !== null) return done(folderError);
+      writeAll(full, files, this.#cachedPace, (_, failure) => {
+        if (failure !== null || paths.every((path) => this.#named.has(path))) return done(failure);
+        syncFolder(full, (error) => {
+          if (error === null) for (const path of paths) this.#named.add(path);
+          done(error);
+        });
+      });
     });
   }
 
@@ -151,6 +164,7 @@ export class NodeDisk implements Disk {
   discard(path: string, done: Done): void {
     this.#openFiles.close(path);
     const full = this.#resolve(path);
+    this.#named.delete(full);
     fs.unlink(full, (cause) => {
       if (cause === null || cause.code === "ENOENT") done(null);
       else
@@ -161,6 +175,7 @@ export class NodeDisk implements Disk {
   remove(path: string, done: Done): void {
     this.#openFiles.close(path);
     const full = this.#resolve(path);
+    this.#named.delete(full);
     fs.unlink(full, (cause) => {
       if (cause === null) syncFolder(dirname(full), done);
       else if (cause.code === "ENOENT") done(null);
@@ -254,6 +269,7 @@ export class NodeDisk implements Disk {
 
   #forgetFolder(folder: string): void {
     this.#openFiles.closeAll();
+    this.#named.clear();
     for (const known of this.#folders)
       if (known === folder || known.startsWith(folder + sep)) this.#folders.delete(known);
   }

@@ -23,7 +23,7 @@ const SYNCS_WITHIN_WRITE = HAS_DIRECT_WRITES;
 const DIRECT = fs.constants.O_DSYNC | fs.constants.O_DIRECT;
 
 /** Above this many buffers libuv splits a write, and would go on at a wrong position after a short part. */
-const MAX_BUFFERS = 512;
+export const MAX_BUFFERS = 512;
 
 type Classify = (path: string, cause: NodeJS.ErrnoException) => DiskError;
 type Written = (cause: NodeJS.ErrnoException | null, count: number) => void;
@@ -234,7 +234,7 @@ export class NodeFile implements DurableFile {
  * One pwritev, synchronous or in the thread pool (see write-pace.ts). A synchronous write calls back in the
  * next tick of the same turn.
  */
-function writeOnce(
+export function writeOnce(
   pace: WritePace,
   descriptor: number,
   buffers: readonly Uint8Array[],
@@ -263,7 +263,7 @@ function writeOnce(
 }
 
 /** What is left of `buffers` after their first `count` bytes. */
-function withoutFirst(buffers: readonly Uint8Array[], count: number): readonly Uint8Array[] {
+export function withoutFirst(buffers: readonly Uint8Array[], count: number): readonly Uint8Array[] {
   let skip = count;
   for (const [i, buffer] of buffers.entries()) {
     if (skip < buffer.length) return [buffer.subarray(skip), ...buffers.slice(i + 1)];

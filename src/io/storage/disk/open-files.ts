@@ -1,4 +1,4 @@
-/** Reads parts of immutable files synchronously. The files stay open, since opening costs more than such a read. */
+/** Reads parts of files synchronously. The files stay open, since opening costs more than such a read. */
 import * as fs from "node:fs";
 import { performance } from "node:perf_hooks";
 import type { Millis } from "../../../core/replication/machine.ts";
@@ -8,8 +8,8 @@ import { lacksDescriptors } from "../descriptors.ts";
 
 /** A quicker read came from the page cache. */
 const MIN_DISK_MS: Millis = 0.03;
-/** The usual size of a shared value file, with room for its last value. */
-const PREFETCH_BYTES = 3 * 1024 * 1024;
+/** A prefetch reads the part of this size in which a read has begun. */
+const PREFETCH_BYTES = 2 * 1024 * 1024;
 /** Longer reads use the disk well enough by themselves. */
 const SHORT_READ_BYTES = 64 * 1024;
 /** Half of libuv's threads. With one, the disk idles until the next turn. */
@@ -17,7 +17,8 @@ const MAX_PREFETCHES = 2;
 
 interface OpenFile {
   readonly descriptor: number;
-  readonly bytes: number;
+  /** Its size when it was opened, or the end of a later read. */
+  bytes: number;
   isClosed: boolean;
   /** Its last read may have gone to the disk, or the process was only interrupted. */
   wasSlow: boolean;
@@ -53,8 +54,11 @@ export class OpenFiles {
       if (count === 0) return bytes.subarray(0, at);
       at += count;
     }
+    const growth = Math.max(0, offset + length - file.bytes);
+    file.bytes += growth;
+    this.#bytes += growth;
     file.wasSlow = length < SHORT_READ_BYTES && performance.now() - began > MIN_DISK_MS;
-    if (file.wasSlow && blocks !== null && blocksRead() !== blocks) this.#prefetch(file);
+    if (file.wasSlow && blocks !== null && blocksRead() !== blocks) this.#prefetch(file, offset);
     return bytes;
   }
 
@@ -93,16 +97,16 @@ export class OpenFiles {
   }
 
   /**
-   * After a read that went to the disk, loads the file into the page cache in the background, so that its other
-   * parts do not block the event loop one by one. Files that do not all fit would only evict each other.
+   * After a read that went to the disk, loads its surroundings into the page cache in the background, so that other
+   * values do not block the event loop one by one. Files that do not all fit would only evict each other.
    */
-  #prefetch(file: OpenFile): void {
+  #prefetch(file: OpenFile, offset: number): void {
     if (this.#prefetching.size >= MAX_PREFETCHES || this.#prefetching.has(file)) return;
     if (this.#files.size >= this.#limit || this.#bytes > this.#memoryBytes / 4) return;
     this.#prefetching.add(file);
     this.#scratch ??= Buffer.allocUnsafeSlow(PREFETCH_BYTES);
     // An error is reported by the read or the scrubber that needs those bytes.
-    fs.read(file.descriptor, this.#scratch, 0, PREFETCH_BYTES, 0, () => {
+    fs.read(file.descriptor, this.#scratch, 0, PREFETCH_BYTES, offset - (offset % PREFETCH_BYTES), () => {
       this.#prefetching.delete(file);
       if (file.isClosed) fs.closeSync(file.descriptor);
     });

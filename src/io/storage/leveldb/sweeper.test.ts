@@ -11,7 +11,7 @@ import { NodeDisk } from "../disk/node-disk.ts";
 import { openLevelStore } from "../state/level-store.ts";
 import { StateStore } from "../state/state-store.ts";
 import { apply, G1 } from "../state/state.testkit.ts";
-import { upTo } from "../state/values/shared-files.testkit.ts";
+import { upTo } from "../state/values/slots.testkit.ts";
 import { text } from "../state/world.testkit.ts";
 
 const DAY = 24 * 3_600_000;
@@ -45,7 +45,8 @@ class Node {
     const world = { store, disk, clock: new NodeClock(), random: this.#random };
     const host = { isIndexed: () => true, onFlushed: () => undefined, onFailed };
     this.#state = await call<StateStore>((done) => StateStore.open({ ...world, ...host }, done));
-    this.#state.shareFiles(() => Infinity);
+    this.#state.useSlots();
+    this.#state.fitValuesTo(() => Infinity);
     await this.pass(0);
   }
 
@@ -112,7 +113,7 @@ async function withDeletedSecrets(): Promise<{ node: Node; secrets: string[] }> 
   await node.write(["small1299", "shared1100"], 0);
   await node.write(["small1000", "shared1199"], 50);
   const secrets = [small[299]!, small[0]!, shared[100]!, shared[199]!];
-  expect(secrets.map((secret) => node.holding(secret))).toEqual([["ldb"], ["ldb"], ["value"], ["value"]]);
+  expect(secrets.map((secret) => node.holding(secret))).toEqual([["ldb"], ["ldb"], ["slots"], ["slots"]]);
   return { node, secrets };
 }
 

@@ -2,7 +2,7 @@
  * Gives deleted and replaced values a time limit. All other compacting and collecting waits until it pays off, which in
  * a quiet store it never does. So a store that was written to is *swept* once a day:
  *
- *     files    rewrite the shared value files that hold a dead value
+ *     files    erase the free slots, and rewrite the old value files that hold a dead value
  *     tables   rewrite the tables that hold a dead record
  *     history  reopen LevelDB, whose manifest and `LOG` name keys
  *

@@ -13,6 +13,7 @@ import { NodeDisk } from "../disk/node-disk.ts";
 import { type LevelOptions, openLevelStore } from "../state/level-store.ts";
 import { apply, G1 } from "../state/state.testkit.ts";
 import { StateStore } from "../state/state-store.ts";
+import { ValueFolder } from "../state/values/value-folder.ts";
 import { Scrubber } from "./scrubber.ts";
 import * as table from "./table.ts";
 import { tablesInUse } from "./verify.ts";
@@ -34,7 +35,7 @@ function flip(path: string, where = (_bytes: Buffer): number => 100): void {
 class Directory {
   readonly root = mkdtempSync(join(tmpdir(), "kvorum-checks-"));
   readonly folder = join(this.root, "state");
-  readonly valueFile = join(this.folder, "values/000001.value");
+  readonly valueFile = join(this.folder, "values/81920.slots");
   readonly watermarkFile = join(this.folder, WATERMARK_FILE);
   state: StateStore | null = null;
   failure: DiskError | null = null;
@@ -53,6 +54,7 @@ class Directory {
     const directory = new Directory();
     for (let i = 0; i < 3; i++) {
       await directory.start();
+      directory.state!.useSlots();
       if (hasChecksums) directory.state!.addChecksums(() => true);
       apply(
         directory.state!.openGroup(G1),
@@ -72,13 +74,16 @@ class Directory {
     return names.sort().map((name) => join(this.folder, name));
   }
 
-  /** Returns how many tables and value files it has read. */
+  /** Returns how many tables and values it has read. */
   async start(options: Partial<LevelOptions> = {}): Promise<{ tables: number; values: number }> {
     await this.stop();
     const disk = new NodeDisk(this.root, {
       openStore: (path, done) => openLevelStore(path, done, { alwaysVerifiedBytes: 0, ...options }),
     });
-    const [tables, values] = [vi.spyOn(table, "damageOfTable").mockClear(), vi.spyOn(disk, "readAll")];
+    const [tables, values] = [
+      vi.spyOn(table, "damageOfTable").mockClear(),
+      vi.spyOn(ValueFolder.prototype, "read").mockClear(),
+    ];
     const store = await call<Store>((done) => disk.openStore("state", done));
     const world = { store, disk, clock: new NodeClock(), random: new SeededRandom(1) };
     const listeners = { onFlushed: () => undefined, onFailed: (error: DiskError) => (this.failure = error) };

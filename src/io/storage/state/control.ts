@@ -7,7 +7,7 @@ import { readWhole } from "../../../core/encoding/fields.ts";
 import type { LogIndex } from "../../../core/replication/machine.ts";
 
 /** The newest format of a store. One with a higher one was written by a newer Kvorum and is refused. */
-export const FORMAT_VERSION = 2;
+export const FORMAT_VERSION = 3;
 /**
  * A store keeps this format until a value is first put into a file, so that older versions can open it
  * until then.

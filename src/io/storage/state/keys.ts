@@ -12,8 +12,8 @@
  *     01 group:u32 05 generation:u32 space   -> (empty)   a dropped space that is not fully purged yet
  *     01 group:u32 06                        -> copied: the index of a copy that has not been compared yet
  *     02 group:u32 generation:u32 length:u8 space id -> the value, maybe compressed, or a reference (`values/`)
- *     03 record's key                        -> the same reference, if it is a sample: the list of files
- *     03 "s" file in decimal                 -> a reference to all of a shared file
+ *     03 record's key                        -> the same reference: the list of values in files
+ *     03 "s" file in decimal                 -> a reference to all of a shared file of an earlier release
  *     04                                     -> the key below which values end with a checksum
  *
  * A generation is one incarnation of a group's records: a snapshot is received into a new one, which then
@@ -96,8 +96,9 @@ export const VALUE_FILES_RANGE: KeyRange = {
 export const CHECKED_KEY: Uint8Array = Uint8Array.of(CHECKED);
 
 export const isRecordKey = (key: Uint8Array): boolean => key[0] === RECORDS;
+export const isListKey = (key: Uint8Array): boolean => key[0] === VALUE_FILES;
 
-/** The key of this record's entry in the list of files. Sorts in record order. */
+/** The key of this record's entry in the list of values. Sorts in record order. */
 export function valueFileKey(key: Uint8Array): Uint8Array {
   const listed = new Uint8Array(1 + key.length);
   listed[0] = VALUE_FILES;
@@ -105,9 +106,8 @@ export function valueFileKey(key: Uint8Array): Uint8Array {
   return listed;
 }
 
-/** Stands for a shared file in the list of files, in place of a record's key. */
+/** Stands for a shared file in the list of values, in place of a record's key. */
 export const sharedFileKey = (file: number): Uint8Array => binaryBytes(`s${file}`);
-export const isSharedFileId = (id: string): boolean => id.startsWith("s");
 
 export function purgeGroupKey(group: GroupId): Uint8Array {
   const key = new Uint8Array(1 + PURGE.length + 4);

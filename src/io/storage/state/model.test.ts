@@ -1,3 +1,4 @@
+import { statSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,7 +31,7 @@ function simulatedStage(seed: number): Stage {
     setFull: (full) => node.disk.setFull(full),
     count: async () => ({
       keys: node.disk.size - (node.store.get(VALUE_MARK_KEY) === undefined ? 0 : 1),
-      files: node.files.paths().length,
+      bytes: node.files.used(),
     }),
   };
 }
@@ -38,9 +39,12 @@ function simulatedStage(seed: number): Stage {
 /** A process that can die: its store and its timers never call back again. */
 class Mortal {
   #alive = true;
+  #writing = Promise.resolve();
 
-  kill(): void {
+  /** Resolves once its last write has ended, which must not reach the slots of the next process. */
+  kill(): Promise<void> {
     this.#alive = false;
+    return this.#writing;
   }
 
   clock(): Clock {
@@ -53,8 +57,11 @@ class Mortal {
 
   disk(disk: Disk): ValueDisk {
     return {
-      write: (folder, files, done) => disk.write(folder, files, this.#still(done)),
-      readAll: (path, done) => disk.readAll(path, this.#still(done)),
+      write: (folder, files, done) => {
+        const still = this.#still(done);
+        this.#writing = new Promise((ended) => disk.write(folder, files, (error) => ended(still(error))));
+      },
+      open: (path, done) => disk.open(path, this.#still(done)),
       readNow: (path, part) => disk.readNow(path, part),
       list: (folder, done) => disk.list(folder, this.#still(done)),
       discard: (path, done) => disk.discard(path, this.#still(done)),
@@ -105,6 +112,7 @@ async function levelStage(folder: string, seed: number): Promise<Stage> {
       },
     };
     state = await call<StateStore>((done) => StateStore.open(options, done));
+    state.useSlots();
   };
   await start();
   return {
@@ -116,7 +124,7 @@ async function levelStage(folder: string, seed: number): Promise<Stage> {
     wait: call,
     // Not as sudden as a real one: LevelDB finishes the write it is at.
     crash: async () => {
-      process.kill();
+      await process.kill();
       await call<void>((done) => store.close(done));
       await start();
     },
@@ -128,7 +136,8 @@ async function levelStage(folder: string, seed: number): Promise<Stage> {
       );
       const marks = store.get(VALUE_MARK_KEY) === undefined ? 0 : 1;
       const files = await call<readonly string[]>((done) => disk.list("state/values", done));
-      return { keys: page.entries.length - marks, files: files.length };
+      const bytes = files.reduce((sum, name) => sum + statSync(join(folder, "state/values", name)).size, 0);
+      return { keys: page.entries.length - marks, bytes };
     },
   };
 }

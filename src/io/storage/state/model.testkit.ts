@@ -12,6 +12,7 @@ import type { ShardRecords } from "./records.ts";
 import { readChunk } from "./snapshot-chunk.ts";
 import type { SnapshotHandle } from "./snapshot-export.ts";
 import type { StateLimits, StateStore } from "./state-store.ts";
+import { slotBytesOf } from "./values/slot-file.ts";
 import { bytes, text } from "./world.testkit.ts";
 
 const GROUPS = [groupId(0), groupId(7)];
@@ -164,8 +165,8 @@ export interface Stage {
   wait<T>(start: (done: Done<T>) => void): Promise<T>;
   crash(): Promise<void>;
   setFull(full: boolean): void;
-  /** Everything that the store has but what marks references, and the files beside it. */
-  count(): Promise<{ readonly keys: number; readonly files: number }>;
+  /** Everything that the store has but what marks references, and the size of its files. */
+  count(): Promise<{ readonly keys: number; readonly bytes: number }>;
 }
 
 const plain = (range: LoadedRange): unknown => ({
@@ -354,22 +355,23 @@ export class Play {
     assert.deepEqual(this.#disagreements, []);
     assert.equal(stage.state.overlayBytes(), 0);
     let keys = 1;
-    let files = 0;
+    let used = 0;
     for (const model of this.#models) {
       if (model.log.length > 0) keys++;
       for (const records of model.state.values()) {
-        keys += records.size;
-        for (const value of records.values()) if (value.length >= LIMITS.fileBytes!) files++;
+        const large = [...records.values()].filter(({ length }) => length >= LIMITS.fileBytes!);
+        // Each value in a slot stands on a list.
+        keys += records.size + large.length;
+        for (const { length } of large) used += slotBytesOf(length);
       }
     }
-    // Each file stands on a list.
-    keys += files;
+    stage.state.fitValuesTo(() => 0);
     let found = await stage.count();
-    // Some may still be on their way out.
-    for (let i = 0; i < 100 && found.files > files; i++) {
-      await stage.pass(20);
+    // Free slots take a while to go.
+    for (let i = 0; i < 500 && found.bytes > used; i++) {
+      await stage.pass(500);
       found = await stage.count();
     }
-    assert.deepEqual(found, { keys, files });
+    assert.deepEqual(found, { keys, bytes: used });
   }
 }

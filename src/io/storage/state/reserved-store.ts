@@ -12,7 +12,7 @@ interface QueuedWrite {
 }
 
 /**
- * A write goes through LevelDB's log and, later, its tables. A value in a file of its own is written once.
+ * A write goes through LevelDB's log and, later, its tables. A value in a slot is written once.
  */
 const COPIES = 2;
 /** Enough to record a group's applied index; writes that grow the store are mostly larger. */

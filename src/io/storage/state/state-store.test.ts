@@ -705,7 +705,7 @@ test("closing ends in time though there is more to flush, which is applied again
 
 test("a store of a newer format, or with something unknown in it, is refused", () => {
   for (const [key, value, reason] of [
-    [FORMAT_KEY, encodeFormat(3), "format version 3"],
+    [FORMAT_KEY, encodeFormat(4), "format version 4"],
     [bytes("\x01unknown"), bytes(""), "unknown control key 01"],
   ] as const) {
     const node = new TestNode();

@@ -29,8 +29,7 @@ import type { SnapshotHandle } from "./snapshot-export.ts";
 import { SnapshotImport } from "./snapshot-import.ts";
 import type { ImportResult } from "./snapshot-import.ts";
 import { TimedStore } from "./timed-store.ts";
-import type { Volume } from "./values/collector.ts";
-import type { FiledStore } from "./values/filed-store.ts";
+import type { FiledStore, Volume } from "./values/filed-store.ts";
 import { openFiledStore } from "./values/open-filed-store.ts";
 import type { ValueDisk } from "./values/value-folder.ts";
 
@@ -46,8 +45,8 @@ export interface StateLimits {
   /** Records of the store that are also kept in memory, for all groups together. */
   readonly cacheBytes: number;
   /**
-   * Memory limit of the record index. An entry takes 12 bytes, and the tables are 3/8 to 6/8 full. The list of shared
-   * value files may take as much again.
+   * Memory limit of the record index. An entry takes 12 bytes, and the tables are 3/8 to 6/8 full. It also bounds
+   * how many smaller values get slots (`LISTED_BYTES`).
    */
   readonly indexBytes: number;
   /**
@@ -59,7 +58,7 @@ export interface StateLimits {
   readonly reserveBytes: number;
   /** A loaded range ends once it exceeds this. */
   readonly loadBytes: number;
-  /** Values from this size on are stored in files, and those from 1/32 of it may share one. At least 64 bytes. */
+  /** Values from this size on are stored in slots, and some from 1/32 of it. At least 64 bytes. */
   readonly fileBytes: number;
 }
 
@@ -91,7 +90,7 @@ export interface StateStoreOptions {
   readonly limits?: Partial<StateLimits>;
   /**
    * Spaces whose records are asked for their first bytes (`RecordReader.firstByte`) alone. None, if left out.
-   * They are looked up one by one, so their values may share files.
+   * They are looked up one by one, so their smaller values may get slots.
    */
   readonly isIndexed?: (space: string) => boolean;
   /** Free bytes on the store's volume. Without it a full disk shows only when a write fails. */
@@ -126,6 +125,8 @@ interface Group {
 }
 
 const SCAN_PAGE = 1024;
+/** What a value in a slot counts against `indexBytes`. */
+const LISTED_BYTES = 64;
 
 /** The share of a nearly full volume's free space that may go while a snapshot is open. */
 const SNAPSHOT_SHARE = 1 / 4;
@@ -157,7 +158,7 @@ export class StateStore {
   #afterLoads: (() => void) | null = null;
   readonly #purger: Purger;
   /** Counts foreground reads and writes, to which background work yields. */
-  readonly #demand: Demand = { uses: 0 };
+  readonly #demand: Demand;
   readonly #groups = new Map<GroupId, Group>();
   /** Paces the reading of snapshots. */
   readonly #pages: Pacer;
@@ -190,15 +191,17 @@ export class StateStore {
       clock.defer(() => refuse(error));
       return;
     }
-    const minBytes = options.limits?.fileBytes ?? STATE_LIMITS.fileBytes;
+    const { fileBytes: minBytes, indexBytes } = { ...STATE_LIMITS, ...options.limits };
+    const maxListed = indexBytes / LISTED_BYTES;
+    const demand: Demand = { uses: 0 };
     openFiledStore(
-      { store, disk, clock, random, minBytes, verification, isReadAlone: isIndexed },
+      { store, disk, clock, random, minBytes, maxListed, demand, verification, isReadAlone: isIndexed },
       (openError, filed) => {
         if (openError !== null) {
           refuse(openError);
           return;
         }
-        const state = new StateStore(options, filed!, store);
+        const state = new StateStore(options, filed!, store, demand);
         state.#scan(keys.CONTROL_RANGE.from, [], (error) => {
           if (error === null) {
             filed!.start();
@@ -211,7 +214,8 @@ export class StateStore {
     );
   }
 
-  private constructor(options: StateStoreOptions, store: FiledStore, checked: CheckedStore) {
+  private constructor(options: StateStoreOptions, store: FiledStore, checked: CheckedStore, demand: Demand) {
+    this.#demand = demand;
     this.#filed = store;
     this.#checked = checked;
     this.#options = options;
@@ -257,11 +261,16 @@ export class StateStore {
     if (this.#checked.isComplete) this.#options.store.verification?.trust();
   }
 
-  /** See `FiledStore.share`. Versions before `SINCE.sharedValueFiles` cannot read the store afterwards. */
-  shareFiles(room: Volume["room"]): void {
+  /** See `FiledStore.useSlots`. Versions before `SINCE.valueSlots` cannot read the store afterwards. */
+  useSlots(): void {
+    this.#filed.useSlots();
+  }
+
+  /** See `FiledStore.fitTo`. */
+  fitValuesTo(room: Volume["room"]): void {
     const admit: Volume["admit"] = (operations, done) =>
       this.#reserved === null ? done(null) : this.#reserved.admit(operations, true, done);
-    if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand, this.#limits.indexBytes);
+    if (this.#failed === null) this.#filed.fitTo({ room, admit });
   }
 
   /** See `FileSweep`. */
@@ -271,7 +280,7 @@ export class StateStore {
 
   /** See `FiledStore.removeTables`. */
   removeSymbolTables(hasRoom: () => boolean): boolean {
-    return this.#filed.removeTables(() => this.#failed === null && hasRoom(), this.#demand);
+    return this.#filed.removeTables(() => this.#failed === null && hasRoom());
   }
 
   /** See `FiledStore.collectorBytes`. */

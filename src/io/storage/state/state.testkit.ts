@@ -24,6 +24,8 @@ export class TestNode {
   readonly isIndexed: (space: string) => boolean;
   /** Free bytes of the volume; null: nobody asks. */
   free: number | null = null;
+  /** False: the upgrade is held. */
+  usesSlots = true;
   state!: StateStore;
   /** The store as it is below the state store. */
   store!: Store;
@@ -49,6 +51,7 @@ export class TestNode {
     this.failure = null;
     this.store = this.wait<Store>((done) => this.disk.open(done));
     this.state = this.wait<StateStore>((done) => StateStore.open(this.options(this.store), done));
+    if (this.usesSlots) this.state.useSlots();
   }
 
   crash(): void {

@@ -1,11 +1,11 @@
-/** Shared value files in a cluster, in virtual time. */
+/** Values in slots in a cluster, in virtual time. */
 import { expect, test, vi } from "vitest";
 import { SINCE } from "../../../core/versions.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`);
-/** No value is large enough for a file of its own. */
+/** The values get slots only because a flush has many. */
 const OPTIONS = { defaultShards: 1, limits: { valueFileBytes: 4096 } };
 const valueOf = (key: string): string => key.padEnd(1000, "x");
 
@@ -21,8 +21,8 @@ const filesOf = (story: Story): string[] =>
     .filter((path) => path.startsWith("state/values/"));
 const read = (story: Story): unknown[] => KEYS.map((key) => story.do("n1", `get ${key}`));
 
-test("values share no file while an upgrade can go back", () => {
-  const old = SINCE.sharedValueFiles - 1;
+test("no value gets a slot while an upgrade can go back", () => {
+  const old = SINCE.valueSlots - 1;
   const story = new Story({ ...OPTIONS, nodes: 1, peerVersion: old });
   const host = story.host("n1");
   story.admin("n1", { type: "upgrade-hold" });
@@ -32,6 +32,8 @@ test("values share no file while an upgrade can go back", () => {
     host.start();
     story.ready();
     write(story);
+    expect(story.do("n1", `set large ${"x".repeat(5000)}`)).toBe("OK");
+    story.pass(3000);
     expect(filesOf(story)).toEqual([]);
   }
   story.admin("n1", { type: "upgrade-finish" });
@@ -41,7 +43,7 @@ test("values share no file while an upgrade can go back", () => {
   expect(read(story)).toEqual(KEYS.map(valueOf));
 });
 
-test("a running node finds a flipped bit in a shared file, and is repaired from the others", () => {
+test("a running node finds a flipped bit in a slot, and is repaired from the others", () => {
   const story = new Story({ ...OPTIONS, peerVersion: PEER_VERSION });
   write(story);
   const { id } = story.statusOf("n1");
@@ -59,7 +61,7 @@ test("a node that has lost its log stops reading its value files, and is repaire
   host.crash("process");
   host.disk.removeFolder("log", (error) => expect(error).toBeNull());
   story.pass(1000);
-  const reads = vi.spyOn(host.disk, "readAll");
+  const reads = vi.spyOn(host.disk, "open");
   story.isolate(host);
   host.start();
   story.pass(2000);

@@ -46,7 +46,7 @@ export const pins: Feature = (team, scene) => {
     for (const { name, store, disk } of [...cluster.hosts, ...cluster.retired]) {
       for (const value of store.values()) inspect(name, "state store", value);
       for (const path of disk.paths())
-        if (path.endsWith(".value")) inspect(name, "value files", disk.peek(path));
+        if (path.endsWith(".slots")) inspect(name, "value files", disk.peek(path));
     }
     return [...leaks].map(([place, at]) =>
       refused(`a pinned value is in the ${place} at ${Math.round(at)} ms`),

@@ -19,7 +19,7 @@ import { describeStore } from "../store.testkit.ts";
 import { call, text } from "../world.testkit.ts";
 import type { FiledStore } from "./filed-store.ts";
 import { openFiledStore } from "./open-filed-store.ts";
-import type { ValueDisk } from "./value-folder.ts";
+import { type ValueDisk, ValueFolder } from "./value-folder.ts";
 
 const RECORDS = 2;
 const LARGE = "large ".repeat(20);
@@ -61,11 +61,13 @@ function asRecords(store: Store): Store {
 
 async function openFiled(disk: ValueDisk, store: Store): Promise<Store> {
   const random = new SeededRandom(1);
+  const smaller = { maxListed: Infinity, isReadAlone: () => true, demand: { uses: 0 } };
   try {
     const filed = await call<FiledStore>((done) =>
-      openFiledStore({ store, disk, clock: realClock, random, minBytes: 33, isReadAlone: () => true }, done),
+      openFiledStore({ store, disk, clock: realClock, random, minBytes: 33, ...smaller }, done),
     );
-    filed.share({ room: () => Infinity, admit: (_operations, done) => done(null) }, { uses: 0 }, Infinity);
+    filed.useSlots();
+    filed.fitTo({ room: () => Infinity, admit: (_operations, done) => done(null) });
     return asRecords(filed);
   } catch (error) {
     await call<void>((done) => store.close(done));
@@ -93,7 +95,8 @@ describeStore("a simulated store with files", async () => {
 });
 
 const formatOf = (node: TestNode): number => decodeFormat(node.store.get(FORMAT_KEY)!);
-const files = (node: TestNode): number => node.files.paths().length;
+/** The slots for values like `LARGE`. */
+const slots = (node: TestNode): number => node.files.used() / LARGE.length;
 
 /** With one large value in the store, and its file. */
 function nodeWithFile(): { readonly node: TestNode; readonly path: string } {
@@ -104,9 +107,9 @@ function nodeWithFile(): { readonly node: TestNode; readonly path: string } {
   return { node, path: path! };
 }
 
-test("a large value is stored as a plain file, and read from it after a restart", () => {
+test("a large value is stored in a file, and read from it after a restart", () => {
   const { node, path } = nodeWithFile();
-  expect(path).toBe("state/values/000001.value");
+  expect(path).toBe("state/values/120.slots");
   expect(text(node.files.peek(path))).toBe(LARGE);
   node.restart();
   const records = node.state.openGroup(G1);
@@ -114,28 +117,29 @@ test("a large value is stored as a plain file, and read from it after a restart"
   expect(shown(node.load(records, everything("s"))[0])).toBe(`a=${LARGE} b=small`);
 });
 
-test("what overwrites, deletes or drops the record removes the file", () => {
+test("what overwrites, deletes or drops the record frees the slot", () => {
   const { node } = nodeWithFile();
   const records = node.state.openGroup(G1);
-  apply(records, ["s", "a", `${LARGE}2`], ["s", "c", LARGE], ["t", "d", LARGE]);
+  node.state.fitValuesTo(() => 0);
+  apply(records, ["s", "a", LARGE.toUpperCase()], ["s", "c", LARGE], ["t", "d", LARGE]);
   apply(node.state.openGroup(G2), ["s", "a", LARGE]);
   node.flush();
-  node.clock.run(100);
-  expect(files(node)).toBe(4);
+  node.clock.run(4000);
+  expect(slots(node)).toBe(4);
   apply(records, ["s", "a", "small"], ["s", "c", null]);
   node.flush();
-  node.clock.run(100);
-  expect(files(node)).toBe(2);
+  node.clock.run(4000);
+  expect(slots(node)).toBe(2);
   applyDrop(records, "t");
   node.wait<void>((done) => node.state.destroyGroup(G2, done));
   node.flush();
   node.purge();
-  node.clock.run(100);
-  expect(files(node)).toBe(0);
+  node.clock.run(4000);
+  expect(slots(node)).toBe(0);
   expect(text(records.get("s", "a"))).toBe("small");
 });
 
-test("a snapshot shows large values as they were, whatever becomes of them; then their files go", () => {
+test("a snapshot shows large values as they were, whatever becomes of them; then their slots go", () => {
   const { node } = nodeWithFile();
   const handle = node.wait<SnapshotHandle>((done) => node.state.exportSnapshot(G1, done));
   apply(node.state.openGroup(G1), ["s", "a", null]);
@@ -143,10 +147,10 @@ test("a snapshot shows large values as they were, whatever becomes of them; then
   node.clock.run(5000);
   const chunk = node.wait<ExportedChunk>((done) => handle.read(new Uint8Array(0), 1000, done));
   expect(readChunk(chunk.data)!.entries.map(({ value }) => text(value))).toEqual([LARGE, "small"]);
-  expect(files(node)).toBe(1);
+  expect(slots(node)).toBe(1);
   handle.release();
-  node.clock.run(100);
-  expect(files(node)).toBe(0);
+  node.clock.run(4000);
+  expect(slots(node)).toBe(0);
 });
 
 test("large values that an earlier version stored are read where they are, and move when they are written again", () => {
@@ -157,12 +161,12 @@ test("large values that an earlier version stored are read where they are, and m
   };
   write("a", "b");
   // Until a value is in a file, earlier versions can open the store.
-  expect([formatOf(node), files(node)]).toEqual([1, 0]);
+  expect([formatOf(node), slots(node)]).toEqual([1, 0]);
   Object.assign(node.limits, LIMITS);
   node.restart();
   expect(formatOf(node)).toBe(1);
   write("b");
-  expect([formatOf(node), files(node)]).toEqual([2, 1]);
+  expect([formatOf(node), slots(node)]).toEqual([3, 1]);
   node.restart();
   const records = node.state.openGroup(G1);
   expect([records.get("s", "a"), records.get("s", "b")].map(text)).toEqual([LARGE, LARGE]);
@@ -192,17 +196,17 @@ test.each([
   expect(idle.node.failure).toMatchObject(found);
 });
 
-test("a full disk keeps large values in memory until there is room, and no pieces of files", () => {
+test("a full disk keeps large values in memory until there is room", () => {
   const { node } = nodeWithFile();
   node.files.setCapacity(node.files.used() + 10);
   const records = node.state.openGroup(G1);
   apply(records, ["s", "c", LARGE]);
   node.clock.run(10_000);
   expect(node.state.problem).toMatch(/ENOSPC/);
-  expect([text(records.get("s", "c")), files(node), node.failure]).toEqual([LARGE, 1, null]);
+  expect([text(records.get("s", "c")), slots(node), node.failure]).toEqual([LARGE, 1, null]);
   node.files.setCapacity(10_000);
   node.flush();
-  expect([node.state.problem, files(node)]).toEqual([null, 2]);
+  expect([node.state.problem, slots(node)]).toEqual([null, 2]);
   node.restart();
   expect(text(node.state.openGroup(G1).get("s", "c"))).toBe(LARGE);
 });
@@ -217,27 +221,29 @@ test("a failed sync of a value file fails the store; the log still has the value
   expect(node.state.openGroup(G1).appliedIndex).toBe(1);
 });
 
-test("files that nothing refers to are removed at the start, and their numbers not used again", () => {
+test("slots that nothing refers to are free at the start, and other files are left alone", () => {
   const { node, path } = nodeWithFile();
-  const left = [{ name: "000007.value", bytes: new Uint8Array(10) }];
-  node.wait<void>((done) => node.files.write("state/values", left, done));
+  node.files.poke(path, LARGE.length, new Uint8Array(200));
+  node.wait<void>((done) => node.files.replace("state/values/121.slots", new Uint8Array(LARGE.length), done));
   node.restart();
   apply(node.state.openGroup(G1), ["s", "c", LARGE]);
   node.flush();
-  node.clock.run(100);
-  expect(node.files.paths()).toEqual([path, "state/values/000008.value"]);
+  node.state.fitValuesTo(() => Infinity);
+  node.clock.run(4000);
+  expect([text(node.files.peek(path)), slots(node)]).toEqual([LARGE + LARGE, 3]);
 });
 
-test("the scrubber reaches every file although the node restarts after each step", () => {
+test("the scrubber reaches every value although the node restarts after each step", () => {
   const node = new TestNode(1, LIMITS);
-  for (const id of "abc") apply(node.state.openGroup(G1), ["s", id, "x".repeat(2 * 1024 * 1024)]);
+  const bytes = 2 * 1024 * 1024;
+  for (const id of "abc") apply(node.state.openGroup(G1), ["s", id, "x".repeat(bytes)]);
   node.flush();
-  const reads = vi.spyOn(node.files, "readAll");
-  const scrubbed = node.files.paths().map(() => {
+  using reads = vi.spyOn(ValueFolder.prototype, "read");
+  const scrubbed = [0, 1, 2].map(() => {
     node.restart();
     reads.mockClear();
     node.clock.runUntil(() => reads.mock.calls.length > 0);
-    return reads.mock.calls[0]![0];
+    return reads.mock.calls[0]![0].offset / bytes;
   });
-  expect(scrubbed.sort()).toEqual(node.files.paths());
+  expect(scrubbed.sort((a, b) => a - b)).toEqual([0, 1, 2]);
 });

@@ -1,71 +1,72 @@
 /**
- * A store wrapper that keeps large values in separate files, so that LevelDB does not rewrite them in every
- * compaction. This is transparent to callers.
- *
- *     write:  value -> synced file -> atomic batch (record refers to file, file is listed) -> done
- *     change: atomic batch (record replaced or deleted, file unlisted) -> done
- *             -> last reader ends -> file removed
- *
- * So a record never refers to an incomplete file. Files left by a crash are not listed, and are removed at
- * the next start. A file that several values share is unlisted by the collector instead.
+ * A store wrapper that keeps large values in slots, so that LevelDB does not rewrite them in every compaction. This is
+ * transparent to callers. `SPEC.md` has the rules.
  */
+import { invariant } from "../../../../core/assert.ts";
 import { binaryString } from "../../../../core/bytes.ts";
 import { DiskError, type StorePage } from "../../../../core/world.ts";
 import type {
   Clock,
   Done,
   Store,
+  StoreEntry,
   StoreOperation,
   StoreRange,
   StoreSnapshot,
 } from "../../../../core/world.ts";
 import { type Operation, OperationQueue } from "../../disk/operation-queue.ts";
 import { type Demand, Pacer } from "../../pacer.ts";
-import { isRecordKey, sharedFileKey, spaceOf, valueFileKey } from "../keys.ts";
-import { Collector, type Volume } from "./collector.ts";
-import type { FileList } from "./file-list.ts";
+import { spaceOf, valueFileKey } from "../keys.ts";
+import type { BackgroundHost } from "./background.ts";
+import { chooseForSlots, putsFrom } from "./choice.ts";
+import { Collector } from "./old-data/collector.ts";
+import { isWhole } from "./old-data/file-list.ts";
+import { FileRemoval } from "./old-data/file-removal.ts";
 import type { SymbolTables } from "./old-data/symbol-tables.ts";
 import { TableRemoval } from "./old-data/table-removal.ts";
 import { PageReader } from "./page-reader.ts";
-import { isWhole, type Reference, type References } from "./reference.ts";
-import { intoFiles, MAX_SHARED_FILE_BYTES, minFiledBytes, type Sharing } from "./shared-file.ts";
-import { UnneededFiles } from "./unneeded-files.ts";
-import type { ValueFolder, WrittenFiles } from "./value-folder.ts";
+import { ListingWrite } from "./listing-write.ts";
+import { ValueReaders } from "./value-readers.ts";
+import { isSlot, type Reference, type References, type SlotReference } from "./reference.ts";
+import { Shrinker } from "./shrinker.ts";
+import { FIRST_SLOT_POSITION, type SlotFiles } from "./slot-files.ts";
+import { placeOf, type ValueDisk, type ValueFolder } from "./value-folder.ts";
+import type { ValueList } from "./value-list.ts";
 import { ValueScrubber } from "./value-scrubber.ts";
 
 export interface FiledStoreOptions {
   readonly store: Store;
+  readonly disk: ValueDisk;
   readonly clock: Clock;
+  readonly demand: Readonly<Demand>;
   readonly folder: ValueFolder;
   readonly references: References;
   readonly tables: SymbolTables;
-  /** Values from this size on are in files. */
+  readonly slots: SlotFiles;
+  readonly list: ValueList;
+  /** Values from this size on get slots. */
   readonly minBytes: number;
-  /**
-   * Spaces whose records are looked up one by one. Only their values share files: the elements of a collection are
-   * read together, which LevelDB does faster.
-   */
+  /** Smaller ones get slots only while the list has fewer entries, */
+  readonly maxListed: number;
+  /** and only in spaces whose records are looked up one by one. */
   readonly isReadAlone: (space: string) => boolean;
-  readonly list: FileList;
-  /** Operations that must accompany the first write of a reference. */
+  /** Operations that must accompany the first write of a slot's reference; none if there has been one. */
   readonly announcement: readonly StoreOperation[];
-  /** Files that nothing refers to. */
+  /** Files of earlier releases that nothing refers to. */
   readonly leftOver: readonly number[];
+  /** The key at which the scrubber begins. */
+  readonly scrubFrom: Uint8Array;
 }
 
-type StorePut = Extract<StoreOperation, { type: "put" }>;
+export interface Volume {
+  /** Free bytes above the node's reserve; negative below it. */
+  room(): number;
+  /** Fails with `full` unless these may be written. They free space, so they count as a deletion. */
+  admit(operations: readonly StoreOperation[], done: Done): void;
+}
 
 /** Listed records that are deleted by one step of `clear`. */
 const CLEAR_FILES = 1024;
-
-/** A write, rewritten so that its large values are references to files. */
-class Placement {
-  readonly operations: StoreOperation[] = [];
-  /** Changes to the list of files; null removes an entry. */
-  readonly changes = new Map<string, Reference | null>();
-  /** Files that it unlists. */
-  readonly replaced: number[] = [];
-}
 
 class FiledSnapshot implements StoreSnapshot {
   readonly inner: StoreSnapshot;
@@ -95,114 +96,134 @@ class FiledSnapshot implements StoreSnapshot {
 }
 
 export class FiledStore implements Store {
+  readonly #options: FiledStoreOptions;
   readonly #store: Store;
   readonly #clock: Clock;
-  readonly #folder: ValueFolder;
   readonly #references: References;
   readonly #tables: SymbolTables;
+  readonly #slots: SlotFiles;
+  readonly #list: ValueList;
+  readonly #readers = new ValueReaders((reference) => this.#release(reference));
+  readonly #pages: PageReader;
+  readonly #host: BackgroundHost;
+  readonly #scrubber: ValueScrubber;
+  readonly #shrinker: Shrinker;
+  readonly #collector: Collector;
+  readonly #fileRemoval: FileRemoval;
   #tableRemoval: TableRemoval | null = null;
-  readonly #minBytes: number;
-  readonly #isReadAlone: (key: Uint8Array) => boolean;
-  readonly #list: FileList;
-  /** Null until values may share files. */
-  #collector: Collector | null = null;
-  #maxListBytes = 0;
+  /** Null while its room is not known. */
+  #volume: Volume | null = null;
+  #usesSlots: boolean;
   /** The ranges that `clear` has begun and not finished: their starts by their ends. */
   readonly #clearing = new Map<string, string>();
   #announcement: readonly StoreOperation[];
-  readonly #unneeded: UnneededFiles;
-  readonly #pages: PageReader;
-  readonly #scrubber: ValueScrubber;
-  readonly #leftOver: readonly number[];
-  /** One at a time: which files a write replaces depends on the ones before. */
+  /** One at a time: which slots a write replaces depends on the ones before. */
   readonly #writes = new OperationQueue();
+  #isWriting = false;
   /** Spreads the processing of a write's operations over several turns. */
   readonly #placing: Pacer;
-  /** No record refers to a later file, not even one of a write that is under way. */
-  #lastFile: number;
+  /** No record has a later serial, not even one of a write that is under way. */
+  #lastSerial: number;
   #ranges = 0;
   #closing: Done | null = null;
-  /** After a file could not be written, as after a failed write to LevelDB, no further write is taken. */
+  /** After a slot could not be written, as after a failed write to LevelDB, no further write is taken. */
   #failed: DiskError | null = null;
   #onDamaged: (error: DiskError) => void = () => undefined;
 
   /** Use `openFiledStore`. */
   constructor(options: FiledStoreOptions) {
-    this.#store = options.store;
-    this.#clock = options.clock;
-    this.#placing = new Pacer(this.#clock, { uses: 0 });
-    this.#folder = options.folder;
-    this.#references = options.references;
-    this.#tables = options.tables;
-    this.#minBytes = options.minBytes;
-    this.#isReadAlone = (key) => options.isReadAlone(spaceOf(key));
-    this.#list = options.list;
-    this.#lastFile = [...this.#list.files.keys()].reduce((last, file) => Math.max(last, file), 0);
+    const { store, disk, clock, demand, folder, references, tables, slots, list } = options;
+    this.#options = options;
+    this.#store = store;
+    this.#clock = clock;
+    this.#placing = new Pacer(clock, { uses: 0 });
+    this.#references = references;
+    this.#tables = tables;
+    this.#slots = slots;
+    this.#list = list;
+    this.#lastSerial = list.lastSerial;
     this.#announcement = options.announcement;
+    this.#usesSlots = options.announcement.length === 0;
     const fail = (error: DiskError): void => this.#fail(error);
-    this.#unneeded = new UnneededFiles(
-      this.#clock,
-      (file, done) => this.#folder.remove(file, done),
-      fail,
-      () => this.#collector?.onRemoved(),
-    );
-    this.#scrubber = new ValueScrubber(this.#clock, this.#folder, this.#list.files, this.#unneeded, fail);
-    const { store, clock, folder, references, tables } = options;
     const refusal = (): DiskError | null => (this.#closing === null ? null : closedError());
     this.#pages = new PageReader({ store, clock, folder, references, tables, refusal, fail });
-    this.#leftOver = options.leftOver;
+    this.#host = {
+      store,
+      clock,
+      folder,
+      references,
+      slots,
+      list,
+      readers: this.#readers,
+      pages: this.#pages,
+      room: () => this.#volume?.room() ?? Infinity,
+      betweenWrites: (work, done) => this.#betweenWrites(work, done),
+      move: (operations, isInPlace, done) => this.#move(operations, isInPlace, done),
+      isBeingCleared: (key) => {
+        const id = binaryString(key);
+        return [...this.#clearing].some(([to, from]) => from <= id && id < to);
+      },
+      isStopped: () => this.#isStopped,
+      failUnlessShort: (error) => {
+        const isShort = error.kind === "full" || error.kind === "descriptors";
+        if (!isShort && this.#closing === null && !this.isStuck) fail(error);
+      },
+    };
+    this.#scrubber = new ValueScrubber(this.#host, options.scrubFrom);
+    this.#shrinker = new Shrinker(this.#host, demand);
+    this.#fileRemoval = new FileRemoval(clock, disk, fail, () => this.#collect());
+    this.#collector = new Collector(this.#host, this.#fileRemoval, demand);
   }
 
   /** Begins to remove what is left over, and to look for damage. */
   start(): void {
-    this.#unneeded.add(this.#leftOver);
+    for (const file of this.#options.leftOver) this.#fileRemoval.add(file);
     this.#scrubber.start();
   }
 
   /** The bytes in the files of the generation with this prefix; null: of all. */
   fileBytes(prefix: Uint8Array | null): number {
-    return this.#list.bytesOf(prefix);
+    return prefix === null ? this.#list.bytes : this.#list.bytesOf(prefix);
   }
 
-  /** The free space that the collector needs to copy one file. */
+  /** See `Collector.neededBytes`. */
   get collectorBytes(): number {
-    return Math.min(this.#list.sharedBytes, MAX_SHARED_FILE_BYTES);
+    return this.#collector.neededBytes;
   }
 
-  /**
-   * Lets values share files from now on, while the list of files takes less memory than `maxListBytes`. Call it
-   * periodically, so that collecting follows the volume's room.
-   */
-  share(volume: Volume, demand: Readonly<Demand>, maxListBytes: number): void {
-    this.#maxListBytes = maxListBytes;
-    this.#collector ??= new Collector(
-      {
-        store: this.#store,
-        clock: this.#clock,
-        folder: this.#folder,
-        references: this.#references,
-        list: this.#list,
-        unneeded: this.#unneeded,
-        exclusively: (operation) => this.#exclusively(operation),
-        write: ({ operations, unlisted }, sharing, done) => this.#write(operations, unlisted, sharing, done),
-        isBeingCleared: (id) => [...this.#clearing].some(([to, from]) => from <= id && id < to),
-        isStopped: () => this.#isStopped,
-        fail: (error) => this.#fail(error),
-      },
-      volume,
-      demand,
-    );
-    this.#collector.wake();
+  /** Gives large values slots from now on (VS8). A store that has had one does so from its start. */
+  useSlots(): void {
+    this.#usesSlots = true;
+  }
+
+  /** Call it periodically, so that the files follow the volume's room. */
+  fitTo(volume: Volume): void {
+    this.#volume = volume;
+    if (this.#slots.bytesOf(({ free }) => free) > 0) this.#shrinker.wake();
+    this.#collect();
+  }
+
+  #collect(): void {
+    if (this.#volume !== null) this.#collector.wake();
   }
 
   /** See `FileSweep`. */
   sweepFile(below: number, done: Done<number | null>): void {
-    if (this.#collector !== null && !this.#isStopped) this.#collector.sweep(below, done);
-    else this.#clock.defer(() => done(null, this.#list.sharedBytes === 0 ? 0 : null));
+    this.#betweenWrites<number | null>(
+      (swept) => {
+        if (below > FIRST_SLOT_POSITION) this.#slots.sweep(below, swept);
+        else if (this.#volume === null && this.collectorBytes > 0) swept(null, null);
+        else this.#collector.sweep(below, swept);
+      },
+      (error, reached) => {
+        if (error !== null) this.#host.failUnlessShort(error);
+        this.#clock.defer(() => done(null, reached ?? null));
+      },
+    );
   }
 
   /** See `TableRemoval.resume`. Call it periodically. */
-  removeTables(hasRoom: () => boolean, demand: Readonly<Demand>): boolean {
+  removeTables(hasRoom: () => boolean): boolean {
     if (this.#tables.keys.length === 0) return true;
     this.#tableRemoval ??= new TableRemoval(
       {
@@ -215,7 +236,7 @@ export class FiledStore implements Store {
         isStopped: () => this.#isStopped,
         fail: (error) => this.#fail(error),
       },
-      demand,
+      this.#options.demand,
     );
     return this.#tableRemoval.resume(() => !this.#isStopped && hasRoom());
   }
@@ -244,7 +265,7 @@ export class FiledStore implements Store {
     const compressed = this.#references.decodeCompressed(value);
     if (compressed !== null) return this.#tables.decompress(compressed);
     const reference = this.#references.decode(value);
-    return reference === null ? value : this.#folder.readNow(reference);
+    return reference === null ? value : this.#options.folder.readNow([placeOf(reference)])[0];
   }
 
   write(operations: readonly StoreOperation[], done: Done): void {
@@ -254,15 +275,42 @@ export class FiledStore implements Store {
       return;
     }
     this.#writes.run((next) => {
-      const { sharedBytes, memoryBytes } = this.#list;
-      const shares = memoryBytes < this.#maxListBytes && this.#collector?.hasRoomToShare === true;
-      this.#write(operations, [], shares ? "suitable" : "none", (error) => {
-        if (error === null) this.#collector?.onWritten(this.#list.sharedBytes - sharedBytes);
+      this.#write(operations, this.#choose(operations), (error) => {
+        if (error === null) this.#collect();
         else if (error.kind !== "full") this.#failed ??= error;
         next();
         done(error);
         this.#closeIfIdle();
       });
+    });
+  }
+
+  #choose(operations: readonly StoreOperation[]): StoreEntry[] {
+    if (!this.#usesSlots) return [];
+    const { minBytes, maxListed, isReadAlone } = this.#options;
+    const smallerBytes = this.#slots.bytesOf(({ slotBytes, count }) => (slotBytes <= minBytes ? count : 0));
+    const hasRoom = this.#list.size < maxListed && (this.#volume?.room() ?? 0) > 2 * smallerBytes;
+    return chooseForSlots(operations, minBytes, (key) => hasRoom && isReadAlone(spaceOf(key)));
+  }
+
+  #move(operations: readonly StoreOperation[], isInPlace: boolean, done: Done): void {
+    // A value that moves into LevelDB starts compactions, whose need for space nothing bounds.
+    const write = (): void => this.#write(operations, this.#usesSlots ? putsFrom(operations, 1) : [], done);
+    if (this.#volume === null) return write();
+    const added = isInPlace ? operations.map(({ key }) => ({ type: "delete", key }) as const) : operations;
+    this.#volume.admit(added, (refusal) => (refusal === null ? write() : done(refusal)));
+  }
+
+  #betweenWrites<T>(work: (done: Done<T>) => void, done: Done<T>): void {
+    this.#exclusively((next) => {
+      const ended: Done<T> = (error, result) => {
+        // Before the next write, so that a failure stops that one.
+        if (error === null) done(null, result as T);
+        else done(error);
+        next();
+      };
+      if (this.#isStopped) this.#clock.defer(() => ended(this.#failed ?? closedError()));
+      else work(ended);
     });
   }
 
@@ -281,14 +329,14 @@ export class FiledStore implements Store {
       return;
     }
     const snapshot = range.snapshot instanceof FiledSnapshot ? range.snapshot : null;
-    const reader = snapshot === null ? this.#unneeded.began() : null;
+    const reader = snapshot === null ? this.#readers.began() : null;
     snapshot?.use(1);
     const inner = snapshot === null ? range : { ...range, snapshot: snapshot.inner };
     this.#ranges++;
     const finish: Done<StorePage> = (error, page) => {
       this.#ranges--;
       snapshot?.use(-1);
-      if (reader !== null) this.#unneeded.ended(reader);
+      if (reader !== null) this.#readers.ended(reader);
       if (error === null) done(null, page!);
       else done(error);
       this.#closeIfIdle();
@@ -310,7 +358,7 @@ export class FiledStore implements Store {
 
   /** Deletes listed records through ordinary writes, which unlist them, and then all other records. */
   #clear(from: Uint8Array, to: Uint8Array, done: Done<Uint8Array | null>): void {
-    if (this.#list.files.size === 0) {
+    if (this.#list.size === 0) {
       this.#store.clear(from, to, done);
       return;
     }
@@ -340,13 +388,14 @@ export class FiledStore implements Store {
   }
 
   snapshot(): StoreSnapshot {
-    const reader = this.#unneeded.began(this.#lastFile);
-    return new FiledSnapshot(this.#store.snapshot(), () => this.#unneeded.ended(reader));
+    const reader = this.#readers.began(this.#lastSerial);
+    return new FiledSnapshot(this.#store.snapshot(), () => this.#readers.ended(reader));
   }
 
   close(done: Done): void {
     this.#closing = done;
     this.#scrubber.stop();
+    this.#shrinker.stop();
     this.#closeIfIdle();
   }
 
@@ -354,95 +403,75 @@ export class FiledStore implements Store {
     const closing = this.#closing;
     if (closing === null || !this.#writes.idle || this.#ranges > 0) return;
     this.#ranges = Number.POSITIVE_INFINITY;
-    this.#unneeded.stop(() => this.#store.close(closing));
+    this.#fileRemoval.stop(() => this.#store.close(closing));
   }
 
-  #write(
-    operations: readonly StoreOperation[],
-    unlisted: readonly Uint8Array[],
-    sharing: Sharing,
-    done: Done,
-  ): void {
-    const minBytes = minFiledBytes(this.#minBytes, sharing);
-    const large = operations.filter(
-      (each): each is StorePut =>
-        each.type === "put" && each.value.length >= minBytes && isRecordKey(each.key),
-    );
-    const files = intoFiles(large, this.#minBytes, sharing, this.#isReadAlone);
-    this.#folder.write(files, this.#minBytes, (error, made) => {
-      if (error === null) this.#writeRecords(operations, unlisted, made!, done);
-      else done(error);
+  /** `large` are those of the operations that get slots, in the same order. */
+  #write(operations: readonly StoreOperation[], large: readonly StoreEntry[], done: Done): void {
+    invariant(!this.#isWriting, "VS6: one write runs at a time");
+    if (large.length === 0 && this.#list.size === 0) return this.#store.write(operations, done);
+    this.#isWriting = true;
+    const ended: Done = (error) => {
+      this.#isWriting = false;
+      done(error);
+    };
+    if (large.length === 0) return this.#writeRecords(operations, large, [], ended);
+    invariant(this.#usesSlots, "VS8: slots wait for the cluster version");
+    const values = large.map(({ value }) => value);
+    this.#slots.write(values, this.#lastSerial + 1, (error, slots) => {
+      if (error !== null) return ended(error);
+      this.#lastSerial++;
+      this.#writeRecords(operations, large, slots!, ended);
     });
   }
 
   #writeRecords(
     operations: readonly StoreOperation[],
-    unlisted: readonly Uint8Array[],
-    made: WrittenFiles,
+    large: readonly StoreEntry[],
+    slots: readonly SlotReference[],
     done: Done,
   ): void {
-    if (this.#list.files.size === 0 && made.files.length === 0) {
-      this.#store.write(operations, done);
-      return;
-    }
-    this.#lastFile = made.files.at(-1) ?? this.#lastFile;
-    const placement = new Placement();
-    const announces = made.files.length > 0;
-    if (announces) placement.operations.push(...this.#announcement);
-    for (const key of unlisted) this.#relist(placement, key, null);
-    for (const whole of made.shared) this.#relist(placement, sharedFileKey(whole.file), whole);
-    let at = 0;
+    const listing = new ListingWrite(this.#list, this.#references);
+    if (slots.length > 0) listing.operations.push(...this.#announcement);
+    const written: Done = (error) => {
+      if (error === null) {
+        if (slots.length > 0) this.#announcement = [];
+        this.#readers.retire(listing.commit());
+      } else if (error.kind !== "full") {
+        // It is unknown which slots the records refer to now; the next start decides.
+        this.#failed ??= error;
+      } else if (!this.isStuck) this.#readers.retire(slots);
+      done(error);
+    };
+    let [at, placed] = [0, 0];
     const go = (): void =>
       this.#placing.run((finish, records) => {
-        for (let left = records; left > 0 && at < operations.length; at++, left--) {
-          const operation = operations[at]!;
-          const { key } = operation;
-          const reference = operation.type === "put" ? made.references.get(operation) : undefined;
-          if (reference !== undefined)
-            placement.operations.push({ type: "put", key, value: this.#references.encode(reference) });
-          else placement.operations.push(operation);
-          this.#relist(placement, key, reference !== undefined && reference.weight > 0 ? reference : null);
+        try {
+          for (let left = records; left > 0 && at < operations.length; at++, left--) {
+            const operation = operations[at]!;
+            listing.add(operation, operation === large[placed] ? slots[placed++]! : null);
+          }
+        } catch (error) {
+          if (!(error instanceof DiskError)) throw error;
+          return this.#clock.defer(() => {
+            this.#readers.retire(slots);
+            done(error);
+          });
+        } finally {
+          finish();
         }
-        finish();
-        if (at < operations.length) {
-          go();
-          return;
-        }
-        this.#store.write(placement.operations, (error) => {
-          if (error === null && announces) this.#announcement = [];
-          this.#written(placement, made, error);
-          done(error);
-        });
+        if (at < operations.length) go();
+        else this.#store.write(listing.operations, written);
       });
     go();
   }
 
-  /** Sets an entry of the list of files, or (null) removes it. */
-  #relist({ operations, changes, replaced }: Placement, key: Uint8Array, reference: Reference | null): void {
-    const id = binaryString(key);
-    const changed = changes.get(id);
-    const before = changed === undefined ? this.#list.get(id) : changed;
-    if (before === undefined || before === null) {
-      if (reference === null) return;
-    } else if (isWhole(before)) replaced.push(before.file);
-    changes.set(id, reference);
-    const listed = valueFileKey(key);
-    if (reference === null) {
-      operations.push({ type: "delete", key: listed });
-      return;
-    }
-    operations.push({ type: "put", key: listed, value: this.#references.encode(reference) });
-  }
-
-  #written({ changes, replaced }: Placement, made: WrittenFiles, error: DiskError | null): void {
-    if (error !== null) {
-      // After any other error it is unknown whether records refer to the files; the next start decides.
-      if (error.kind === "full" && !this.isStuck) this.#unneeded.add(made.files);
-      else if (error.kind !== "full") this.#failed ??= error;
-      return;
-    }
-    for (const [id, reference] of changes) this.#list.set(id, reference);
-    this.#unneeded.add(replaced);
+  /** No record has this reference, and no reader can see it. */
+  #release(reference: Reference): void {
+    if (isSlot(reference)) {
+      this.#slots.fileOf(reference).release(reference.slot);
+      this.#shrinker.wake();
+    } else if (isWhole(reference)) this.#fileRemoval.add(reference.serial);
   }
 }
 

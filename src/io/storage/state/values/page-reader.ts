@@ -4,11 +4,14 @@ import { DiskError } from "../../../../core/world.ts";
 import type { Clock, Done, Store, StoreEntry, StorePage, StoreRange } from "../../../../core/world.ts";
 import { successor } from "../keys.ts";
 import type { SymbolTables } from "./old-data/symbol-tables.ts";
-import { type Compressed, isWhole, type Reference, type References } from "./reference.ts";
-import type { ValueFolder } from "./value-folder.ts";
+import type { Compressed, Reference, References } from "./reference.ts";
+import { type Place, placeOf, type ValueFolder } from "./value-folder.ts";
 
 /** Decompressing and reading parts of files take so long in a turn. The thread pool costs more than such a read. */
 const TURN_MS: Millis = 2;
+/** A value from this size on is read in the thread pool. Smaller ones are read together, up to `MAX_READ_BYTES`. */
+const POOLED_BYTES = 64 * 1024;
+const MAX_READ_BYTES = 1024 * 1024;
 
 /** So many times the records that are expected to fit are asked for, since a short page costs another trip. */
 const SURPLUS = 1.2;
@@ -25,10 +28,9 @@ interface Source {
   fail(error: DiskError): void;
 }
 
-interface Wanted {
-  /** The record's place in the page. */
+interface Wanted extends Place {
+  /** Its index among the references. */
   readonly at: number;
-  readonly reference: Reference;
 }
 
 interface WantedCompressed {
@@ -37,16 +39,21 @@ interface WantedCompressed {
 }
 
 /** Groups the values that one read can fetch. A value keeps the whole read in memory, so gaps are kept small. */
-function intoReads(wanted: Wanted[]): Wanted[][] {
+function intoReads(references: readonly Reference[]): Wanted[][] {
+  const wanted = references.map((reference, at): Wanted => Object.assign(placeOf(reference), { at }));
   const reads: Wanted[][] = [];
-  let last: Reference | null = null;
-  for (const each of wanted.sort(
-    ({ reference: a }, { reference: b }) => a.file - b.file || a.offset - b.offset,
-  )) {
-    const { file, offset, length } = each.reference;
-    if (last?.file === file && offset - (last.offset + last.length) <= length) reads.at(-1)!.push(each);
-    else reads.push([each]);
-    last = each.reference;
+  for (const inFile of Map.groupBy(wanted, ({ name }) => name).values()) {
+    let read: Wanted[] = [];
+    for (const each of inFile.sort((a, b) => a.offset - b.offset)) {
+      const last = read.at(-1);
+      const joins =
+        last !== undefined &&
+        Math.max(last.length, each.length) < POOLED_BYTES &&
+        each.offset - (last.offset + last.length) <= each.length &&
+        each.offset - read[0]!.offset < MAX_READ_BYTES;
+      if (joins) read.push(each);
+      else reads.push((read = [each]));
+    }
   }
   return reads;
 }
@@ -70,14 +77,18 @@ export class PageReader {
     store.range(limit < range.limit ? { ...range, limit } : range, (error, page) => {
       if (error !== null) return done(error);
       const { entries, more } = page!;
-      const wanted: Wanted[] = [];
+      const wanted: Reference[] = [];
+      const wantedAt: number[] = [];
       const toDecompress: WantedCompressed[] = [];
       let at = 0;
       let bytes = 0;
       for (; at < entries.length && bytes <= range.limitBytes; at++) {
         const { key, value } = entries[at]!;
         const reference = references.decode(value);
-        if (reference !== null) wanted.push({ at, reference });
+        if (reference !== null) {
+          wanted.push(reference);
+          wantedAt.push(at);
+        }
         const compressed = references.decodeCompressed(value);
         if (compressed !== null) toDecompress.push({ at, compressed });
         bytes += key.length + (reference ?? compressed ?? value).length;
@@ -88,14 +99,51 @@ export class PageReader {
       const isCut = at < entries.length;
       if (isCut || isShort) this.#recordsPerByte = isPlain ? null : at / bytes;
       const filled = entries.slice(0, at);
-      readValues(this.#source, wanted, toDecompress, filled, (failure) => {
+      const read: Done<Uint8Array[]> = (failure, values) => {
+        values?.forEach((value, i) => (filled[wantedAt[i]!] = { key: filled[wantedAt[i]!]!.key, value }));
         if (failure !== null) {
           done(failure);
           if (failure.kind === "corrupt") this.#source.fail(failure);
         } else if (isShort) this.#continue(range, filled, bytes, done);
         else done(null, { entries: filled, more: more || isCut });
-      });
+      };
+      decompress(this.#source, toDecompress, filled, (failure) =>
+        failure === null ? this.readValues(wanted, read) : read(failure),
+      );
     });
+  }
+
+  /** The values of these references. The caller keeps their slots from being reused meanwhile. */
+  readValues(references: readonly Reference[], done: Done<Uint8Array[]>): void {
+    const { clock, folder } = this.#source;
+    const values = Array.from<Uint8Array>({ length: references.length });
+    const reads = intoReads(references);
+    let next = 0;
+    const go = (): void => {
+      const refused = this.#source.refusal();
+      if (refused !== null) return done(refused);
+      const until = clock.now() + TURN_MS;
+      while (next < reads.length) {
+        const read = reads[next++]!;
+        const first = read[0]!;
+        if (first.length >= POOLED_BYTES) {
+          return folder.read(first, (error, value) => {
+            if (error !== null) return done(error);
+            values[first.at] = value!;
+            go();
+          });
+        }
+        try {
+          folder.readNow(read).forEach((value, i) => (values[read[i]!.at] = value));
+        } catch (error) {
+          if (!(error instanceof DiskError)) throw error;
+          return done(error);
+        }
+        if (clock.now() > until) return clock.defer(go);
+      }
+      done(null, values);
+    };
+    go();
   }
 
   /** Adds the rest of a page to its `first` entries, which have so many `bytes`. */
@@ -109,51 +157,18 @@ export class PageReader {
   }
 }
 
-function readValues(
-  source: Source,
-  wanted: Wanted[],
-  toDecompress: WantedCompressed[],
-  entries: StoreEntry[],
-  done: Done,
-): void {
-  const { clock, folder, tables } = source;
-  const fill = (read: readonly Wanted[], values: readonly Uint8Array[]): void =>
-    read.forEach(({ at }, i) => (entries[at] = { key: entries[at]!.key, value: values[i]! }));
-  const reads = intoReads(wanted);
-  let next = 0;
-  const go = (): void => {
-    const refused = source.refusal();
-    if (refused !== null) return done(refused);
-    const until = clock.now() + TURN_MS;
-    while (toDecompress.length > 0) {
-      const { at, compressed } = toDecompress.pop()!;
-      try {
-        entries[at] = { key: entries[at]!.key, value: tables.decompress(compressed) };
-      } catch (error) {
-        if (!(error instanceof DiskError)) throw error;
-        return done(error);
-      }
-      if (clock.now() > until) return clock.defer(go);
+function decompress(source: Source, wanted: WantedCompressed[], entries: StoreEntry[], done: Done): void {
+  const { clock, tables } = source;
+  const until = clock.now() + TURN_MS;
+  while (wanted.length > 0) {
+    const { at, compressed } = wanted.pop()!;
+    try {
+      entries[at] = { key: entries[at]!.key, value: tables.decompress(compressed) };
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error;
+      return done(error);
     }
-    while (next < reads.length) {
-      const read = reads[next++]!;
-      const parts = read.map(({ reference }) => reference);
-      if (isWhole(parts[0]!)) {
-        return folder.read(parts[0]!, (error, value) => {
-          if (error !== null) return done(error);
-          fill(read, [value!]);
-          go();
-        });
-      }
-      try {
-        fill(read, folder.readTogether(parts));
-      } catch (error) {
-        if (!(error instanceof DiskError)) throw error;
-        return done(error);
-      }
-      if (clock.now() > until) return clock.defer(go);
-    }
-    done(null);
-  };
-  go();
+    if (clock.now() > until) return clock.defer(() => decompress(source, wanted, entries, done));
+  }
+  done(null);
 }

@@ -1,87 +1,83 @@
 /**
- * Reads the files of an open store again and again, as `io/storage/leveldb/scrubber.ts` does with its tables,
+ * Reads the listed values of an open store again and again, as `io/storage/leveldb/scrubber.ts` does with its tables,
  * and at the same pace.
  */
 import { untilNextPeriod } from "../../../../core/algorithms/periods.ts";
 import type { Millis } from "../../../../core/replication/machine.ts";
-import type { Clock, DiskError, TimerHandle } from "../../../../core/world.ts";
-import type { Reference } from "./reference.ts";
-import type { UnneededFiles } from "./unneeded-files.ts";
-import type { ValueFolder } from "./value-folder.ts";
+import type { Done, TimerHandle } from "../../../../core/world.ts";
+import { successor } from "../keys.ts";
+import type { BackgroundHost } from "./background.ts";
+import { placeOf } from "./value-folder.ts";
+import { LIST_START, type Listed, type ListPage } from "./value-list.ts";
 
 const PAUSE: Millis = 5000;
-/** Bytes read between two pauses; the last file may exceed this. */
-const BYTES = 2 * 1024 * 1024;
+/** What is read between two pauses; the last value may exceed the bytes. */
+const STEP_BYTES = 2 * 1024 * 1024;
+const STEP_VALUES = 256;
+
+/** Divides the list into steps while a start reads it, so that restarts do not scrub the same values each time. */
+export class ScrubberSteps {
+  readonly #starts: Uint8Array[] = [];
+  #bytes = Infinity;
+  #values = 0;
+
+  note({ key, reference }: Listed): void {
+    if (this.#bytes >= STEP_BYTES || this.#values >= STEP_VALUES) {
+      this.#starts.push(Uint8Array.from(key));
+      this.#bytes = this.#values = 0;
+    }
+    this.#bytes += reference.length;
+    this.#values++;
+  }
+
+  /** Where the first step begins, for a start at this time of the wall clock. */
+  startAt(wall: Millis): Uint8Array {
+    return this.#starts[Math.floor(wall / PAUSE) % this.#starts.length] ?? LIST_START;
+  }
+}
 
 export class ValueScrubber {
-  readonly #clock: Clock;
-  readonly #folder: ValueFolder;
-  readonly #files: ReadonlyMap<number, Reference>;
-  readonly #unneeded: UnneededFiles;
-  readonly #report: (error: DiskError) => void;
-  /** Files that come next in this round. */
-  #left: number[] = [];
-  #isFirstRound = true;
+  readonly #host: BackgroundHost;
+  #from: Uint8Array;
   #timer: TimerHandle | null = null;
-  #stopped = false;
 
-  /** `report` is called once and stops the scrubber. */
-  constructor(
-    clock: Clock,
-    folder: ValueFolder,
-    files: ReadonlyMap<number, Reference>,
-    unneeded: UnneededFiles,
-    report: (error: DiskError) => void,
-  ) {
-    this.#clock = clock;
-    this.#folder = folder;
-    this.#files = files;
-    this.#unneeded = unneeded;
-    this.#report = report;
+  constructor(host: BackgroundHost, from: Uint8Array) {
+    this.#host = host;
+    this.#from = from;
   }
 
   start(): void {
-    this.#timer = this.#clock.setTimer(untilNextPeriod(PAUSE, this.#clock.wall()), () => {
-      if (this.#left.length === 0)
-        this.#left = this.#isFirstRound ? this.#restOfRound() : [...this.#files.keys()];
-      this.#isFirstRound = false;
-      this.#look(BYTES);
-    });
+    const { clock } = this.#host;
+    this.#timer = clock.setTimer(untilNextPeriod(PAUSE, clock.wall()), () => this.#step());
   }
 
   stop(): void {
-    this.#stopped = true;
     this.#timer?.cancel();
   }
 
-  /** The wall clock decides where the first round begins, so that restarts do not read the same files each time. */
-  #restOfRound(): number[] {
-    const files = [...this.#files.values()];
-    const total = files.reduce((sum, { length }) => sum + length, 0);
-    let passed = (Math.floor(this.#clock.wall() / PAUSE) % Math.ceil(total / BYTES)) * BYTES;
-    while (files.length > 0 && passed >= files.at(-1)!.length) passed -= files.pop()!.length;
-    return files.map(({ file }) => file);
+  #step(): void {
+    const { list, readers } = this.#host;
+    if (this.#host.isStopped()) return;
+    if (list.size === 0) return this.start();
+    const reader = readers.began();
+    const ended: Done = (error) => {
+      readers.ended(reader);
+      if (error !== null) this.#host.failUnlessShort(error);
+      if (!this.#host.isStopped()) this.start();
+    };
+    list.read(this.#from, STEP_VALUES, (error, page) =>
+      error === null ? this.#verify(page!, 0, STEP_BYTES, ended) : ended(error),
+    );
   }
 
-  /** Skips the files that were removed since the round began. */
-  #takeNext(): Reference | undefined {
-    let next: Reference | undefined;
-    while (next === undefined && this.#left.length > 0) next = this.#files.get(this.#left.pop()!);
-    return next;
-  }
-
-  #look(bytes: number): void {
-    if (this.#stopped) return;
-    const reference = bytes > 0 ? this.#takeNext() : undefined;
-    if (reference === undefined) return this.start();
-    // Register as a reader, so that the file is not removed meanwhile.
-    const reader = this.#unneeded.began(reference.file);
-    this.#folder.read(reference, (error) => {
-      this.#unneeded.ended(reader);
-      if (error === null) this.#look(bytes - reference.length);
-      // The file is read in the next round.
-      else if (error.kind === "descriptors") this.#look(0);
-      else if (!this.#stopped) this.#report(error);
+  #verify(page: ListPage, at: number, bytes: number, done: Done): void {
+    const entry = page.entries[at];
+    if (entry === undefined) this.#from = page.next ?? LIST_START;
+    if (entry === undefined || bytes <= 0 || this.#host.isStopped()) return done(null);
+    this.#host.folder.read(placeOf(entry.reference), (error) => {
+      if (error !== null) return done(error);
+      this.#from = successor(entry.key);
+      this.#verify(page, at + 1, bytes - entry.reference.length, done);
     });
   }
 }

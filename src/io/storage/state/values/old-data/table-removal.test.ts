@@ -6,14 +6,14 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { binaryBytes, binaryString } from "../../../../../core/bytes.ts";
 import type { Done, Store, StoreEntry, StoreOperation, StorePage } from "../../../../../core/world.ts";
-import { encodeFormat, FORMAT_VERSION } from "../../control.ts";
+import { encodeFormat } from "../../control.ts";
 import { FORMAT_KEY, type KeyRange, RECORDS_RANGE, SYMBOL_TABLES_RANGE, VALUE_MARK_KEY } from "../../keys.ts";
 import { openLevelStore } from "../../level-store.ts";
 import { readChunk } from "../../snapshot-chunk.ts";
 import type { ExportedChunk, SnapshotHandle } from "../../snapshot-export.ts";
 import { STATE_LIMITS } from "../../state-store.ts";
 import { applyDrop, everything, G1 } from "../../state.testkit.ts";
-import { Sharing, upTo } from "../shared-files.testkit.ts";
+import { ValueStory, upTo } from "../slots.testkit.ts";
 import { SymbolTables } from "./symbol-tables.ts";
 
 const KEYS = 700;
@@ -25,35 +25,35 @@ const TABLE_KEY = binaryBytes(binaryString(SYMBOL_TABLES_RANGE.from) + NUMBER);
 const TABLE = binaryBytes(String.fromCharCode(SECRET.length) + SECRET);
 const CORRUPT: unknown = expect.objectContaining({ kind: "corrupt" });
 
-const entriesIn = ({ node }: Sharing, range: KeyRange): readonly StoreEntry[] =>
+const entriesIn = ({ node }: ValueStory, range: KeyRange): readonly StoreEntry[] =>
   node.wait<StorePage>((done) => node.store.range({ ...range, limit: 1e6, limitBytes: 1e9 }, done)).entries;
 const put = (key: Uint8Array, value: Uint8Array): StoreOperation => ({ type: "put", key, value });
 
 /** Does to all records what 1.4.0 does to those that it writes. */
-function compress(story: Sharing, table = [put(TABLE_KEY, TABLE)]): Sharing {
+function compress(story: ValueStory, table = [put(TABLE_KEY, TABLE)]): ValueStory {
   const records = entriesIn(story, RECORDS_RANGE).flatMap(({ key, value }) => {
     const text = binaryString(value);
     const codes = text.split(SECRET).map((part) => part.replace(/./g, "\xff$&"));
     const length = String.fromCharCode(text.length >> 8, text.length & 255);
     return text.startsWith(MARK) ? [] : put(key, binaryBytes(MARK + NUMBER + length + codes.join("\0")));
   });
-  const format = [put(FORMAT_KEY, encodeFormat(FORMAT_VERSION)), put(VALUE_MARK_KEY, binaryBytes(MARK))];
+  const format = [put(FORMAT_KEY, encodeFormat(2)), put(VALUE_MARK_KEY, binaryBytes(MARK))];
   story.node.wait<void>((done) => story.node.store.write([...format, ...table, ...records], done));
   story.node.restart();
   return story;
 }
 
-function written(seed = 1, keys = KEYS): Sharing {
-  const story = new Sharing(0, seed, STATE_LIMITS.fileBytes);
+function written(seed = 1, keys = KEYS): ValueStory {
+  const story = new ValueStory(0, seed, STATE_LIMITS.fileBytes);
   story.padding = () => SECRET;
   story.change(upTo(keys), BYTES);
   story.node.flush();
   return story;
 }
 
-const resume = ({ node }: Sharing): boolean => node.state.removeSymbolTables(() => true);
+const resume = ({ node }: ValueStory): boolean => node.state.removeSymbolTables(() => true);
 
-function finish(story: Sharing): void {
+function finish(story: ValueStory): void {
   resume(story);
   story.node.clock.run(10_000);
   expect([resume(story), entriesIn(story, SYMBOL_TABLES_RANGE)]).toEqual([true, []]);
@@ -61,7 +61,7 @@ function finish(story: Sharing): void {
   expect(story.wrong()).toEqual([]);
 }
 
-function steps(story: Sharing, count: number): void {
+function steps(story: ValueStory, count: number): void {
   resume(story);
   for (let i = 0; i < count; i++) story.node.clock.step();
 }
@@ -108,7 +108,7 @@ test("values are written anew in bounded steps, and a snapshot from before stays
   finish(story);
 });
 
-test.each<[string, (story: Sharing) => void]>([
+test.each<[string, (story: ValueStory) => void]>([
   ["a crash", ({ node }) => node.restart()],
   [
     "a return to 1.4.0",
