@@ -67,7 +67,7 @@ class Charger {
 class NextCharger extends Charger {
   /** @override */
   _listing() {
-    return { in: this.site, row: { status: this.status, build: 2 } };
+    return { in: this.site, row: { ...super._listing().row, build: 2 } };
   }
 }
 
