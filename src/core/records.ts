@@ -1,5 +1,5 @@
 /**
- * A shard's state as its data types see it: records in named spaces. Every element of a collection is a
+ * A shard's state as its data types see it: records in named spaces. Every element of a large collection is a
  * record of its own, so one change to a set of ten million members writes one record.
  *
  * A space and an id are binary strings (one char per byte; see `bytes.ts`); within a space, ids are ordered
@@ -63,7 +63,7 @@ export interface RangeRequest {
 
 /** Answers a request from all records of its range, in ascending order; for stores that are in memory. */
 export function selectRange(
-  { reverse, limit, ranks }: RangeRequest,
+  { reverse, limit, ranks }: Omit<RangeRequest, "space">,
   all: readonly LoadedRecord[],
 ): LoadedRange {
   if (ranks === undefined)

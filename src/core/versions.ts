@@ -200,4 +200,6 @@ export const SINCE = {
   checkedLists: 13,
   /** Large values are stored in slots. */
   valueSlots: 13,
+  /** A new small hash keeps its fields in its header. */
+  packedHashes: 13,
 } as const;

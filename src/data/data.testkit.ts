@@ -4,6 +4,7 @@ import type { WatchedKey } from "../api/operation.ts";
 import { binaryBytes, binaryString } from "../core/bytes.ts";
 import { type LoadedRange, type RangeRequest, type RecordWriter, selectRange } from "../core/records.ts";
 import { Double, Failure, MapReply, NullArray, SetReply, Status, type Reply } from "../core/reply.ts";
+import { SINCE } from "../core/versions.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import type { CommandCall } from "./engine/contract.ts";
 import type { Operation } from "./engine/log/batch.ts";
@@ -145,6 +146,15 @@ export class Shard {
   run(name: string, ...words: readonly Word[]): Plain {
     const asked = call(name, ...words);
     return plain(asked.spec.access === "read" ? this.read(asked) : this.write(asked)[0]!);
+  }
+
+  /** Runs a command as beside nodes of 1.4.0, so that a new hash has a record for each field. */
+  runUnpacked(name: string, ...words: readonly Word[]): Plain {
+    const { clusterVersion } = this;
+    this.clusterVersion = Math.min(clusterVersion, SINCE.packedHashes - 1);
+    const reply = this.run(name, ...words);
+    this.clusterVersion = clusterVersion;
+    return reply;
   }
 
   /** Runs calls as one batch. */

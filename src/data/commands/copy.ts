@@ -1,4 +1,4 @@
-/** COPY: a string is one record, a collection is copied element by element. */
+/** COPY: a string or a packed hash is one record, a collection is copied element by element. */
 import { binaryBytes } from "../../core/bytes.ts";
 import { databaseAt, type Databases } from "../../core/keys/databases.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";

@@ -67,7 +67,7 @@ describe("a key expires", () => {
 
   test("and a write to it starts afresh, freeing the old value", () => {
     const shard = new Shard();
-    shard.run("hset", "k", "old", "1");
+    shard.runUnpacked("hset", "k", "old", "1");
     shard.run("pexpire", "k", 10);
     shard.time += 20;
     expect(shard.run("sadd", "k", "new")).toBe(1);

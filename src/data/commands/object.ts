@@ -10,7 +10,7 @@ import { SINCE } from "../../core/versions.ts";
 import { keyArg, optionName } from "../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, SubcommandFacts } from "../engine/contract.ts";
 import { readCommand, secondKey } from "../engine/define.ts";
-import { NOTHING_TO_LOAD, wholeCollection } from "../engine/keys/elements.ts";
+import { loadedElements, NOTHING_TO_LOAD, wholeCollection } from "../engine/keys/elements.ts";
 import {
   elementCount,
   elementSpace,
@@ -105,7 +105,8 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
 }
 
 function encodingOf(header: Header, context: ShardContext): string {
-  const elements = context.loaded[0]?.entries ?? [];
+  const elements =
+    loadedElements(header, { from: "", limit: SMALL_COLLECTION }, context.loaded[0])?.entries ?? [];
   return dataTypeOf(headerType(header)).encoding?.(header, elements) ?? typeName(header);
 }
 

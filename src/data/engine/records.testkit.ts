@@ -16,10 +16,12 @@ import {
   INDEXED_TYPES,
   indexSpaceOf,
   isCollection,
+  isPacked,
   keySpaceOf,
   u64,
 } from "./records/header.ts";
-import { sizeOfRecord } from "./limits/shard-size.ts";
+import { isWellPacked } from "./records/packed-hash.ts";
+import { sizeOfKey, sizeOfRecord } from "./limits/shard-size.ts";
 import { decodeShardState } from "./state/shard-state.ts";
 
 export function checkRecords(shard: Shard): void {
@@ -50,6 +52,9 @@ export function checkRecords(shard: Shard): void {
   for (const [key, header] of collections) {
     expect([key, elementCount(header)]).toEqual([key, records.spaces.get(elementSpace(header))?.size]);
   }
+
+  // PH1. RC4 and RC5 hold PH2.
+  expect(headers.filter(([, header]) => isPacked(header) && !isWellPacked(header))).toEqual([]);
 
   // RC4: the meta counts the keys.
   expect([state.keys, state.collections]).toEqual([headers.length, collections.length]);
@@ -84,10 +89,13 @@ export function checkRecords(shard: Shard): void {
 
   // RC8: a size that has been measured is that of the headers and their elements.
   if (state.bound?.size?.isComplete === true) {
-    const counted = [...headers, ...collections.flatMap(([, header]) => space(elementSpace(header)))];
-    expect(state.bound.size.bytes).toBe(
-      counted.reduce((sum, [id, value]) => sum + sizeOfRecord(id, value), 0),
-    );
+    const sizes = [
+      ...headers.map(([key, header]) => sizeOfKey(key, header)),
+      ...collections
+        .flatMap(([, header]) => space(elementSpace(header)))
+        .map(([id, value]) => sizeOfRecord(id, value)),
+    ];
+    expect(state.bound.size.bytes).toBe(sizes.reduce((sum, bytes) => sum + bytes, 0));
     expect(space(state.bound.size.space)).toHaveLength(collections.length);
   }
 

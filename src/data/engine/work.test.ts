@@ -97,7 +97,7 @@ test("reads pause too, and do not disturb each other", () => {
 test("a collection too large to load is refused, never truncated", () => {
   const shard = new Shard();
   shard.run("sadd", "s", "a", "b");
-  shard.run("hset", "h", "f", "v");
+  shard.runUnpacked("hset", "h", "f", "v");
   const cut = [{ entries: [], more: true }];
   for (const read of [call("smembers", "s"), call("hgetall", "h"), call("sunion", "s"), call("sdiff", "s")]) {
     let step = shard.machine.read(read, cut);

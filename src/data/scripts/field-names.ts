@@ -1,5 +1,5 @@
 /**
- * Lets scripts read small hashes without loading a range. A hash's header has a number for each field
+ * Lets scripts read hashes of few fields without loading a range, also if they are not packed. Such a hash's header has a number for each field
  * (`field-order.ts`), and most hashes use the same few names, so the shard records the last name seen for
  * each number. These hints are stored as records, because whether a script suspends counts towards its limits
  * and must be the same on every replica.
@@ -13,7 +13,7 @@ import type {
   RecordReader,
   RecordWriter,
 } from "../../core/records.ts";
-import { elementCount, elementSpace, type Header, headerType } from "../engine/records/header.ts";
+import { elementCount, elementSpace, type Header, headerType, isPacked } from "../engine/records/header.ts";
 import { idOf } from "../engine/records/record-ids.ts";
 import type { ShardState } from "../engine/state/shard-state.ts";
 import { MAX_ORDERED_FIELDS, orderOf } from "../types/hash/field-order.ts";
@@ -38,7 +38,7 @@ export function guessedRange(
 ): LoadedRange | null | undefined {
   const header = key === undefined ? undefined : records.get(keySpace, idOf(key));
   if (whole !== true || header === undefined) return undefined;
-  return headerType(header) === HASH && elementSpace(header) === space
+  return headerType(header) === HASH && !isPacked(header) && elementSpace(header) === space
     ? guessFields(records, header)
     : undefined;
 }

@@ -66,9 +66,9 @@ test("a script that waits for ranges does everything once, and the same on every
   checkRecords(shard);
 });
 
-test("small hashes need no range once their names have been seen", () => {
+test("unpacked hashes need no range once their names have been seen", () => {
   const shard = new Shard();
-  for (let i = 1; i <= 50; i++) shard.run("hset", `job${i}`, "name", "n", "data", i);
+  for (let i = 1; i <= 50; i++) shard.runUnpacked("hset", `job${i}`, "name", "n", "data", i);
   const load = vi.spyOn(shard.records, "load");
   const script = "local last for i = 1, 50 do last = redis.call('hgetall', 'job' .. i) end return last";
   expect(evaluate(shard, script)).toEqual(["name", "n", "data", "50"]);

@@ -8,7 +8,7 @@ import { OperationContext } from "../commands/operation-context.ts";
 import { OLD_LIMITS } from "./old-data/rules.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { Meter } from "../engine/limits/meter.ts";
-import { newElementSpace } from "../engine/records/header.ts";
+import { isPacked, newElementSpace } from "../engine/records/header.ts";
 import { countRead } from "../engine/keys/key-counts.ts";
 import type { BatchHeader } from "../engine/log/batch.ts";
 import type { Scope } from "../engine/state/scope.ts";
@@ -123,7 +123,11 @@ export class Workspace implements RecordWriter, Runner {
 
   #buffer(space: string, id: string, value: Uint8Array | null): void {
     // The history keeps every version of a key's header until the script ends.
-    const replaced = space === this.#context.shard.keySpace ? undefined : this.#trial.changed(space, id);
+    const isHeader = space === this.#context.shard.keySpace;
+    const replaced = isHeader ? undefined : this.#trial.changed(space, id);
+    // That excludes a packed hash, of which a script would otherwise pay for all fields with each one that it writes.
+    const earlier = isHeader ? this.#trial.changed(space, id) : undefined;
+    if (earlier && isPacked(earlier)) this.#bufferedBytes -= earlier.length;
     this.#bufferedBytes +=
       (value?.length ?? 0) +
       (replaced === undefined ? BUFFERED_RECORD_BYTES + id.length : -(replaced?.length ?? 0));

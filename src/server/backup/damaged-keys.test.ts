@@ -17,4 +17,5 @@ test("a restore names the damaged keys, also of several chunks, and brings the o
   expect([...afterCheck.mock.lastCall![0].damagedKeys]).toEqual(["u:list", "u:set"]);
   expect(scene.do("n1", "lpush u:list a")).toMatch(/^DAMAGED/);
   expect(scene.do("n1", "lpush u:intact a")).toBe(6001);
+  expect(scene.do("n1", "hget u:hash a")).toBe("1");
 });

@@ -11,7 +11,7 @@ import { isMerging, promisesOf } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
 import type { Piece } from "../../data/engine/keys/backup-pieces.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
-import { typeName } from "../../data/engine/records/header.ts";
+import { isCollection, typeName } from "../../data/engine/records/header.ts";
 import { type KeySelection, selectorOf } from "../../data/shard/backup/selection.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { localityOf } from "../../node/catalog/locality.ts";
@@ -103,7 +103,8 @@ const isEmptyCollection = ({ header, follows, elements }: Piece): boolean =>
   follows === "" &&
   elements.length === 0 &&
   header !== null &&
-  !["string", "unknown"].includes(typeName(header));
+  isCollection(header) &&
+  typeName(header) !== "unknown";
 
 function keysOf(transfer: Transfer): ClosedKeys {
   const [keyspace, prefix] = [transfer.into.name, renamed(transfer, transfer.prefix)];

@@ -13,7 +13,7 @@ import {
   WORK_PREFIX,
 } from "../../api/objects/served.ts";
 import { errorOfWork } from "../../api/objects/waiting.ts";
-import type { Piece } from "../../data/engine/keys/backup-pieces.ts";
+import { elementsOf, type Piece } from "../../data/engine/keys/backup-pieces.ts";
 import type { Alarms } from "./endpoint.ts";
 
 const wakeSchema = z.object({ at: z.number(), id: z.string() });
@@ -51,8 +51,8 @@ export function servedObjectOf(key: string): string | null {
   return name === null ? null : Buffer.from(name, "latin1").toString();
 }
 
-const progressFieldOf = ({ elements }: Piece): Uint8Array | undefined =>
-  elements.find(({ id }) => id === PROGRESS_FIELD)?.value;
+const progressFieldOf = (piece: Piece): Uint8Array | undefined =>
+  elementsOf(piece).find(({ id }) => id === PROGRESS_FIELD)?.value;
 
 /** Of several pieces, only the one with the object's progress tells. */
 export const isOfDeletedObject = (piece: Piece): boolean =>
@@ -95,9 +95,9 @@ export class Forecast {
     return [...this.#work.values()];
   }
 
-  add(keyspace: string, { key, elements, header }: Piece): void {
-    if (servedObjectOf(key) === null) return;
-    for (const { id, value } of elements) {
+  add(keyspace: string, piece: Piece): void {
+    if (servedObjectOf(piece.key) === null) return;
+    for (const { id, value } of elementsOf(piece)) {
       const kind = KINDS[id.charAt(0)];
       const task = kind && parsed(taskSchema, value);
       if (task !== undefined && kind === "message") this.#messages.set(id.slice(1), task.method);
@@ -113,7 +113,7 @@ export class Forecast {
           if (next > 1 || rows === 0) this.countingTables.add(`${keyspace}.${name}`);
       }
     }
-    if (header === null) return;
+    if (piece.header === null) return;
     for (const method of this.#messages.values()) this.#count(keyspace, "message", method);
     this.#messages.clear();
   }

@@ -10,7 +10,15 @@ import { promisesOf } from "../../core/replication/replications.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { SYNTAX_ERROR } from "../../data/engine/failures.ts";
-import { elementSpace, hasDeadlines, headerVersion, typeName } from "../../data/engine/records/header.ts";
+import { loadedElements } from "../../data/engine/keys/elements.ts";
+import {
+  elementSpace,
+  hasDeadlines,
+  type Header,
+  headerVersion,
+  isPacked,
+  typeName,
+} from "../../data/engine/records/header.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { ShardSnapshot } from "../../node/cluster/backup/access.ts";
@@ -34,9 +42,12 @@ type Call = { readonly id: string; readonly key: string } & (
   | { readonly type: "release" }
 );
 
+/** Tells the hash from one that has replaced it. Empty for a packed one. */
+const spaceOf = (hash: Header): string => (isPacked(hash) ? "" : elementSpace(hash));
+
 interface Held {
   readonly snapshot: ShardSnapshot;
-  readonly space: string;
+  readonly header: Header;
   readonly timer: NodeJS.Timeout;
 }
 
@@ -85,7 +96,7 @@ export class HashSnapshots {
     // A follower of a busy shard is always a little behind.
     const holder = shard?.leader ?? node.nodes().find(({ id, up }) => up && shard?.replicas.includes(id))?.id;
     if (group === null || holder === undefined) throw new Error("no replica of the key is up");
-    const [id, space, version] = [randomUUID(), elementSpace(header), headerVersion(header)];
+    const [id, space, version] = [randomUUID(), spaceOf(header), headerVersion(header)];
     await this.#call(holder, { type: "take", id, key, group, space, version });
     return binaryBytes(`${holder}:${id}`);
   }
@@ -103,7 +114,7 @@ export class HashSnapshots {
       const held = this.#held.get(name);
       if (held === undefined) throw new Error("the snapshot is gone");
       held.timer.refresh();
-      for (const { id, value } of await recordsOf(held.snapshot, held.space, call.from, PAGE.limit)) {
+      for (const { id, value } of await fieldsOf(held, call.from)) {
         page.bytes(binaryBytes(id));
         page.bytes(value);
       }
@@ -114,17 +125,21 @@ export class HashSnapshots {
   async #hold(name: string, { key, group, space, version }: Extract<Call, { type: "take" }>): Promise<void> {
     const snapshot = await stored<ShardSnapshot>((done) => accessOf(this.#node).snapshot(group, done));
     try {
-      const [found] = await recordsOf(snapshot, stateOf(snapshot.meta).keySpace, key, 1);
+      const [found] = (await pageOf(snapshot, stateOf(snapshot.meta).keySpace, key, 1)).entries;
       const header = found?.id === key && typeName(found.value) === "hash" ? found.value : null;
-      if (header === null || headerVersion(header) < version || elementSpace(header) !== space)
+      if (header === null || headerVersion(header) < version || spaceOf(header) !== space)
         throw new Error("the replica is behind, or the key has moved");
       if (this.#held.size >= MAX_SNAPSHOTS) throw new Error(`the node holds ${MAX_SNAPSHOTS} snapshots`);
+      this.#release(name);
+      this.#held.set(name, {
+        snapshot,
+        header,
+        timer: setTimeout(() => this.#release(name), IDLE_MS).unref(),
+      });
     } catch (error) {
       snapshot.release();
       throw error;
     }
-    this.#release(name);
-    this.#held.set(name, { snapshot, space, timer: setTimeout(() => this.#release(name), IDLE_MS).unref() });
   }
 
   #release(name: string): void {
@@ -135,5 +150,12 @@ export class HashSnapshots {
   }
 }
 
-const recordsOf = async (snapshot: ShardSnapshot, space: string, from: string, limit: number) =>
-  (await stored<LoadedRange>((done) => snapshot.range({ ...PAGE, space, from, limit }, done))).entries;
+const pageOf = (snapshot: ShardSnapshot, space: string, from: string, limit: number): Promise<LoadedRange> =>
+  stored((done) => snapshot.range({ ...PAGE, space, from, limit }, done));
+
+async function fieldsOf({ snapshot, header }: Held, from: string): Promise<LoadedRange["entries"]> {
+  const loaded = isPacked(header)
+    ? undefined
+    : await pageOf(snapshot, elementSpace(header), from, PAGE.limit);
+  return loadedElements(header, { from, limit: PAGE.limit }, loaded)!.entries;
+}

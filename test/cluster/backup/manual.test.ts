@@ -509,13 +509,16 @@ test("commands up to 1.1.0 are told to upgrade, and those of 1.4.0 see what they
     ["backup/changes", { feed }],
     ["backup/changes", { feed, cursor }],
     ["backup/changes", { feed, cursor: unscoped }],
+    ["restore/inspect", { keyspace: "flags", prefix: "flags:" }],
     ["restore/close", [{ keyspace: "flags", prefix: "" }]],
     ["restore/settle", { keyspace: "flags", floor: 0, token: `${id}/1/flags` }],
     [`restore/keys?keyspace=flags&floor=0&token=${id}`, new Uint8Array(1)],
   ] as const)
     expect(await post(path, body)).toMatchObject({ error: { hint: expect.stringContaining("Install") } });
   for (const each of [id, feed]) await post("backup/release", { cut: each });
-  expect(await post("restore/inspect", { keyspace: "flags", prefix: "flags:" })).toMatchObject({
+  expect(
+    await post("restore/inspect?readsPackedHashes=true", { keyspace: "flags", prefix: "flags:" }),
+  ).toMatchObject({
     closes: true,
     matches: true,
     hasDenseSerials: true,

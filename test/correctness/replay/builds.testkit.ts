@@ -68,7 +68,7 @@ export async function load(root: string, file: string, limits: Limits): Promise<
       {
         name: "low-limits",
         transform: {
-          filter: { id: /(limits.cost|scripts.limits|engine.work|open-keys|short-run)\.ts$/ },
+          filter: { id: /(limits.cost|scripts.limits|engine.work|open-keys|short-run|packed-hash)\.ts$/ },
           handler: lower,
         },
       },

@@ -52,12 +52,16 @@ class Replica {
     return null;
   }
 
-  /** All that the entry has brought about, besides records. */
+  /** All that the entry has brought about, besides records. `seen` is what clients can tell. */
   apply(
     payload: Uint8Array,
     clusterVersion: number,
     countsScripts: boolean,
-  ): { readonly replies: Plain[]; readonly rest: Record<string, string> } {
+  ): {
+    readonly replies: Plain[];
+    readonly seen: Record<string, string>;
+    readonly rest: Record<string, string>;
+  } {
     const { machine, records, expiries } = this.#shard;
     const { plain, decodeBatch } = this.#build;
     const { revision } = machine.history;
@@ -73,18 +77,21 @@ class Replica {
     let step = run.next();
     while (step.type !== "done")
       step = run.next(step.type === "load" ? step.requests.map((range) => records.load(range)) : undefined);
-    const rest = {
-      work: work.join(),
+    const seen = {
       events: JSON.stringify(machine.history.after(revision, "", Infinity), withText),
       causes: JSON.stringify(machine.history.after(revision, "", Infinity, true), (name, value: unknown) =>
         name === "value" ? undefined : value,
       ),
       // A script that starts over tells of its expiries again.
       expiries: [...new Set(expiries.splice(0))].join(),
+      bytes: String(machine.bound?.size?.isComplete === true && machine.bound.size.bytes),
+    };
+    const rest = {
+      work: work.join(),
       meta: textOf(machine.encodeMeta()),
       dropped: [...records.dropped].sort().join(),
     };
-    return { replies: step.replies.map(plain), rest };
+    return { replies: step.replies.map(plain), seen, rest };
   }
 }
 
@@ -95,7 +102,13 @@ const withText = (_name: string, value: unknown): unknown =>
 const command = (...words: Parameters<typeof call>): Operation => ({ kind: "command", ...call(...words) });
 
 /** With `isUpgraded`, each build runs at its own cluster version. Returns the texts of all replies. */
-function replay(reference: Build, current: Build, seed: number, isUpgraded = false): string {
+function replay(
+  reference: Build,
+  current: Build,
+  seed: number,
+  isUpgraded = false,
+  storesAlike = true,
+): string {
   const [old, now] = [new Replica(reference), new Replica(current)];
   const [dice, builder] = [new Dice(seed), new BatchBuilder()];
   // Version 4 has no meter, and other limits for scripts.
@@ -122,10 +135,11 @@ function replay(reference: Build, current: Build, seed: number, isUpgraded = fal
       replies.map((reply) => JSON.stringify(reply, withText)),
     );
     expect(given, `seed ${seed}, entry ${entry}`).toEqual(wanted);
-    expect(
-      [actual.rest, now.recordUnlike(old), old.recordUnlike(now)],
-      `seed ${seed}, entry ${entry}`,
-    ).toEqual([expected.rest, null, null]);
+    const stored = storesAlike && [actual.rest, now.recordUnlike(old), old.recordUnlike(now)];
+    expect([actual.seen, stored], `seed ${seed}, entry ${entry}`).toEqual([
+      expected.seen,
+      storesAlike && [expected.rest, null, null],
+    ]);
     dice.hear(expected.replies);
     texts += wanted!.join();
   }
@@ -163,9 +177,19 @@ describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))("beside the last rel
 
   test("so has an upgraded shard, whose short scripts run on open keys", async () => {
     const released = await load(join(folder, "release"), join(folder, "released"), {});
-    const current = await load(ROOT, join(folder, "upgraded"), ALWAYS_TRIED);
+    const current = await load(ROOT, join(folder, "upgraded"), {
+      ...ALWAYS_TRIED,
+      "const MAX_PACKED_FIELDS =": 0,
+    });
     for (const seed of seeds(SEEDS))
       expect(replay(released, current, seed, true)).toMatch(/nested its calls/);
+  });
+
+  test("with packed hashes, its records differ, but not its replies and events", async () => {
+    const released = await load(join(folder, "release"), join(folder, "released"), {});
+    const current = await load(ROOT, join(folder, "packing"), ALWAYS_TRIED);
+    for (const seed of seeds(SEEDS))
+      expect(replay(released, current, seed, true, false)).toMatch(/nested its calls/);
   });
 
   test("under low limits, upgraded replicas agree whether or not they try short runs", async () => {

@@ -96,7 +96,7 @@ export async function withCluster<T>(
       copy: (request) => post("backup/copy", request),
       release: (cut) => post("backup/release", { cut }),
       inspect: (keyspace, prefix, regions) =>
-        post("restore/inspect", { keyspace, prefix, ...(regions && { regions }) }),
+        post("restore/inspect?readsPackedHashes=true", { keyspace, prefix, ...(regions && { regions }) }),
       disks: (keyspace, prefix) => post("restore/disks", { keyspace, prefix }),
       history: (keyspace) => post("restore/history", { keyspace }),
       unfinished: () => post("restore/unfinished", {}),

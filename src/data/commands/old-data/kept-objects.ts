@@ -2,7 +2,8 @@
 import { KEPT_FIELD } from "../../../api/objects/served.ts";
 import { TYPES } from "../../../api/types/table.ts";
 import type { RecordReader } from "../../../core/records.ts";
-import { elementSpace, type Header, headerType } from "../../engine/records/header.ts";
+import { findElement } from "../../engine/keys/elements.ts";
+import { type Header, headerType } from "../../engine/records/header.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 
 /** What such a server gives the hash of an object that it has erased. */
@@ -21,4 +22,4 @@ export const wouldLoseMessages = (
   shard.knowsObjects &&
   headerType(header) === TYPES.hash.code &&
   SERVED_KEY.test(key) &&
-  records.get(elementSpace(header), KEPT_FIELD) !== undefined;
+  findElement(records, header, KEPT_FIELD) !== undefined;

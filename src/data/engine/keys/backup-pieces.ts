@@ -13,7 +13,8 @@ import type { Failure } from "../../../core/reply.ts";
 import { keyArg } from "../arguments/arguments.ts";
 import type { Args } from "../contract.ts";
 import { unlessMalformed } from "../failures.ts";
-import { sizeOfRecord } from "../limits/shard-size.ts";
+import { sizeOfKey, sizeOfRecord } from "../limits/shard-size.ts";
+import { loadedElements } from "./elements.ts";
 
 export interface Piece {
   readonly key: string;
@@ -22,18 +23,19 @@ export interface Piece {
    * change in all later pieces.
    */
   readonly follows: string;
-  /** The records of a collection. Where replicas merge: the key's items, by kind and part. */
+  /** The records of a collection; read fields with `elementsOf`. Where replicas merge: the key's items, by kind and part. */
   readonly elements: readonly LoadedRecord[];
   /** Null: more pieces follow. Empty where replicas merge. */
   readonly header: Uint8Array | null;
 }
 
+/** The elements in a piece, in byte order, also those that are packed into its header. */
+export const elementsOf = ({ elements, header }: Piece): readonly LoadedRecord[] =>
+  (header && loadedElements(header, { from: "", limit: Infinity }, undefined)?.entries) ?? elements;
+
 /** What it counts for against a size limit. */
 export const sizeOfPiece = ({ key, elements, header }: Piece): number =>
-  elements.reduce(
-    (sum, { id, value }) => sum + sizeOfRecord(id, value),
-    sizeOfRecord(key, header ?? undefined),
-  );
+  elements.reduce((sum, { id, value }) => sum + sizeOfRecord(id, value), sizeOfKey(key, header ?? undefined));
 
 export function linkTo({ elements }: Pick<Piece, "elements">): string {
   const { high, low } = hash64(binaryBytes(elements.at(-1)?.id ?? ""));

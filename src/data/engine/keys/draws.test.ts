@@ -53,7 +53,7 @@ test("draws of several come in random order, with their values, and without expi
 
 test("a hash that is too large to be loaded whole gives as many fields as were loaded", () => {
   const shard = new Shard();
-  shard.run("hset", "hash", "a", 1, "b", 2, "c", 3);
+  shard.runUnpacked("hset", "hash", "a", 1, "b", 2, "c", 3);
   const load = shard.records.load.bind(shard.records);
   shard.records.load = (request) => load({ ...request, limit: 2 });
   expect(shard.run("hrandfield", "hash")).toMatch(/^[ab]$/);

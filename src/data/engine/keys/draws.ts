@@ -8,8 +8,16 @@ import type { Args } from "../contract.ts";
 import { COUNT_TOO_LARGE, OUT_OF_RANGE, SYNTAX_ERROR } from "../failures.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import { expectReply, mapped, type Work } from "../work.ts";
-import { findCollection, isCutShort, type LiveFilter, maxElements, NOTHING_TO_LOAD } from "./elements.ts";
-import { elementSpace, fieldCount, type Header } from "../records/header.ts";
+import {
+  findCollection,
+  findElement,
+  isCutShort,
+  type LiveFilter,
+  loadedElements,
+  maxElements,
+  NOTHING_TO_LOAD,
+} from "./elements.ts";
+import { elementSpace, fieldCount, type Header, isPacked } from "../records/header.ts";
 import {
   chooseDistinct,
   chooseFromSample,
@@ -57,6 +65,7 @@ export function loadedSample(
   header: Header,
   count: number | null,
 ): LoadedRange["entries"] | null {
+  if (isPacked(header)) return loadedElements(header, { from: "", limit: Infinity }, undefined)!.entries;
   const sample = sampleOf(context.loaded);
   const isTooFew = sample.length < Math.min(fieldCount(header), Math.abs(count ?? 1));
   return drawsByRank(context) && isCutShort(context) && isTooFew ? null : sample;
@@ -75,7 +84,7 @@ export function loadSample(
   if (draw instanceof Failure || header === undefined || header instanceof Failure) return NOTHING_TO_LOAD;
   const size = fieldCount(header);
   const wanted = Math.min(size, Math.max(draw.count ?? 1, 1));
-  if (draw.count === 0 || wanted > maxElements()) return NOTHING_TO_LOAD;
+  if (draw.count === 0 || wanted > maxElements() || isPacked(header)) return NOTHING_TO_LOAD;
   const random = (): number => context.random();
   if (!drawsByRank(context)) return windowRanges(elementSpace(header), size, wanted, random);
   // So many more that enough are left without those that have expired.
@@ -111,10 +120,9 @@ export function* drawn(
   const size = fieldCount(header) - (expiring?.countDue(records, context, header) ?? 0);
   if (Math.min(Math.abs(count), count > 0 ? size : Infinity) > maxElements()) return COUNT_TOO_LARGE;
   const isByRank = drawsByRank(context) && loaded.length < fieldCount(header);
-  const space = elementSpace(header);
   const entries =
     isByRank && withValues
-      ? yield* mapped(sample, ({ id }) => ({ id, value: valueOf(records, space, id) }))
+      ? yield* mapped(sample, ({ id }) => ({ id, value: valueOf(records, header, id) }))
       : sample;
   const chosen =
     count < 0
@@ -130,8 +138,8 @@ export function* drawn(
 }
 
 /** Refuses the command as soon as the values would make its reply too large. */
-function valueOf(records: RecordReader, space: string, id: string): Uint8Array {
-  const value = records.get(space, id)!;
+function valueOf(records: RecordReader, header: Header, id: string): Uint8Array {
+  const value = findElement(records, header, id)!;
   expectReply(value.length);
   return value;
 }

@@ -1,14 +1,15 @@
 /**
  * Finds collections, and loads them whole up to a size limit. Beyond it a client must page with SSCAN or
- * HSCAN.
+ * HSCAN. What reads elements through this module need not know whether a hash is packed.
  */
 import { binaryBytes } from "../../../core/bytes.ts";
-import type {
-  LoadedRange,
-  LoadedRecord,
-  RangeRequest,
-  RecordReader,
-  RecordWriter,
+import {
+  type LoadedRange,
+  type LoadedRecord,
+  type RangeRequest,
+  type RecordReader,
+  type RecordWriter,
+  selectRange,
 } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { keyArg } from "../arguments/arguments.ts";
@@ -16,7 +17,7 @@ import type { BinaryArgs } from "../contract.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../failures.ts";
 import { OpenKeys } from "./open-keys.ts";
 import type { ShardContext } from "../state/shard-state.ts";
-import { running, type Work } from "../work.ts";
+import { charge, running, type Work } from "../work.ts";
 import { damageOf } from "./damage.ts";
 import { Draft } from "./draft.ts";
 import {
@@ -26,8 +27,10 @@ import {
   hasDeadlines,
   type Header,
   headerType,
+  isPacked,
   typeFacts,
 } from "../records/header.ts";
+import { packedField, packedFields } from "../records/packed-hash.ts";
 import { MAX_ELEMENTS } from "../limits/cost.ts";
 import { elementSpaceToWrite, findKey, findKeyToWrite } from "./keys.ts";
 import { SMALL } from "./sampling.ts";
@@ -93,6 +96,37 @@ export const readsCollection =
     return header instanceof Failure ? header : read(header, records, args, context);
   };
 
+/** The stored value of a member or field. */
+export const findElement = (records: RecordReader, header: Header, id: string): Uint8Array | undefined =>
+  isPacked(header) ? packedField(header, id) : records.get(elementSpace(header), id);
+
+export type ElementRange = Omit<RangeRequest, "space">;
+
+/** `ranges` of a command that reads some elements of a key. */
+export const loadElements = (header: Header, range: ElementRange): readonly RangeRequest[] =>
+  isPacked(header) ? NOTHING_TO_LOAD : [{ space: elementSpace(header), ...range }];
+
+/** The elements that `loadElements` was given this range for. `loaded`: the answer to its request, if it made one. */
+export function loadedElements(
+  header: Header,
+  range: ElementRange,
+  loaded: LoadedRange | undefined,
+): LoadedRange | undefined {
+  if (!isPacked(header)) return loaded;
+  const { from, to } = range;
+  const within = chargedFields(header).filter(({ id }) => id >= from && (to === undefined || id < to));
+  return selectRange(
+    range,
+    within.sort((a, b) => (a.id < b.id ? -1 : 1)),
+  );
+}
+
+/** Packed fields cost as many steps as loaded records. */
+function chargedFields(hash: Header): LoadedRecord[] {
+  charge(fieldCount(hash) >>> 2);
+  return packedFields(hash);
+}
+
 export function wholeCollection(header: Header): RangeRequest {
   return {
     space: elementSpace(header),
@@ -114,8 +148,8 @@ export function loadWhole(
   type: number,
 ): readonly RangeRequest[] {
   const header = findCollection(records, context, key, type);
-  if (header === undefined || header instanceof Failure || fieldCount(header) > maxElements())
-    return NOTHING_TO_LOAD;
+  if (header === undefined || header instanceof Failure) return NOTHING_TO_LOAD;
+  if (isPacked(header) || fieldCount(header) > maxElements()) return NOTHING_TO_LOAD;
   const whole = wholeCollection(header);
   // A small hash is loaded with the deadlines of its fields, because only whole spaces are cached.
   if (!hasDeadlines(header) || whole.limit <= SMALL) return [whole];
@@ -138,7 +172,7 @@ export type LiveFilter = <Entry extends { readonly id: string }>(
 
 const NO_ENTRIES: Entries = [];
 
-/** The elements that `loadWhole` asked for; none when the key does not exist. */
+/** The elements that `loadWhole` asked for, in byte order unless they are packed; none when the key does not exist. */
 export function wholeEntries(
   records: RecordReader,
   context: ShardContext,
@@ -148,6 +182,8 @@ export function wholeEntries(
   const header = findCollection(records, context, key, type);
   if (header instanceof Failure) return header;
   if (header === undefined) return NO_ENTRIES;
+  if (isPacked(header))
+    return fieldCount(header) > maxElements() ? COLLECTION_TOO_LARGE : chargedFields(header);
   const damage = damageOf(context, key, header, context.loaded[0]);
   if (damage !== null) return damage;
   if (fieldCount(header) > maxElements()) return COLLECTION_TOO_LARGE;

@@ -319,10 +319,14 @@ export function storeCollection(
   } else if (count === 0) {
     forgetKey(records, context, key, old);
   } else {
-    const header = complete(withCount(old, context.version, count));
-    context.shard.history.noteSet(key, header);
-    records.put(context.shard.keySpace, key, header);
+    updateKey(records, context, key, complete(withCount(old, context.version, count)));
   }
+}
+
+/** Like `storeKey`, for a header that differs from the stored one in nothing that is indexed or counted. */
+export function updateKey(records: RecordWriter, { shard }: ShardContext, key: string, header: Header): void {
+  shard.history.noteSet(key, header);
+  records.put(shard.keySpace, key, header);
 }
 
 function reindex(
@@ -344,10 +348,6 @@ function reindexDeadline(records: RecordWriter, epoch: number, key: string, from
   if (from === to) return;
   if (from !== 0) records.delete(fieldExpirySpaceOf(epoch), expiryId(from, key));
   if (to !== 0) records.put(fieldExpirySpaceOf(epoch), expiryId(to, key), EMPTY);
-}
-
-export function isString(header: Header): boolean {
-  return headerType(header) === STRING;
 }
 
 /** The value of records whose id says everything. */

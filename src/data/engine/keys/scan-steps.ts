@@ -12,10 +12,15 @@ import type { CommandSpec } from "../contract.ts";
 import { type CommandFacts, noKeys, readCommand } from "../define.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import { isPieceFull, type Work } from "../work.ts";
-import { findCollection, type LiveFilter, NOTHING_TO_LOAD } from "./elements.ts";
+import {
+  findCollection,
+  type LiveFilter,
+  loadedElements,
+  loadElements,
+  NOTHING_TO_LOAD,
+} from "./elements.ts";
 import {
   type CollectionType,
-  elementSpace,
   hasDeadlines,
   type IndexedType,
   indexSpaceOf,
@@ -83,7 +88,7 @@ export function elementScan(type: CollectionType, facts: CommandFacts, live?: Li
       const limit = stepSize(args[2]!);
       if (header === undefined || header instanceof Failure || limit instanceof Failure)
         return NOTHING_TO_LOAD;
-      return [{ space: elementSpace(header), from: keyArg(args, 1), limit }];
+      return loadElements(header, { from: keyArg(args, 1), limit });
     },
     *run(records, args, context) {
       const header = findCollection(records, context, keyArg(args, 0), type);
@@ -91,7 +96,7 @@ export function elementScan(type: CollectionType, facts: CommandFacts, live?: Li
       if (header instanceof Failure) return header;
       if (limit instanceof Failure) return limit;
       const matches = matcher(args[3]!);
-      const page = context.loaded[0];
+      const page = header && loadedElements(header, { from: keyArg(args, 1), limit }, context.loaded[0]);
       const entries = page?.entries ?? [];
       const existing = header && live ? yield* live(records, context, header, entries) : entries;
       const found = yield* matching(existing, ({ id }) => matches(id));

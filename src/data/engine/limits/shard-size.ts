@@ -4,7 +4,15 @@
  */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
-import { elementSpace, type Header, isCollection, newElementSpace, u64 } from "../records/header.ts";
+import {
+  elementSpace,
+  fieldCount,
+  type Header,
+  isCollection,
+  isPacked,
+  newElementSpace,
+  u64,
+} from "../records/header.ts";
 
 /** What a record takes in the store besides its id and value; roughly. */
 const RECORD_OVERHEAD_BYTES = 32;
@@ -23,6 +31,16 @@ interface Tally {
 
 export const sizeOfRecord = (id: string, value: Uint8Array | undefined): number =>
   value === undefined ? 0 : RECORD_OVERHEAD_BYTES + id.length + value.length;
+
+/** By which a collection's id and count are longer than the count of a packed hash. Its fields' order equals their lengths. */
+const UNPACKED_HEADER_BYTES = 15;
+
+/** A packed hash counts as much as it would unpacked, so that no limit depends on the form. */
+export const sizeOfKey = (key: string, header: Header | undefined): number =>
+  sizeOfRecord(key, header) +
+  (header !== undefined && isPacked(header)
+    ? UNPACKED_HEADER_BYTES + RECORD_OVERHEAD_BYTES * fieldCount(header)
+    : 0);
 
 const isCounted = (id: string, unread: string | null): boolean => unread === null || id < unread;
 
@@ -61,7 +79,7 @@ export class ShardSize {
 
   onHeader(records: RecordWriter, key: string, old: Header | undefined, header: Header | undefined): void {
     if (!isCounted(key, this.#unread)) return;
-    this.bytes += sizeOfRecord(key, header) - sizeOfRecord(key, old);
+    this.bytes += sizeOfKey(key, header) - sizeOfKey(key, old);
     // A rename or a restore may bring an older collection behind the measuring.
     if (header !== undefined) this.#enqueue(records, header);
   }
@@ -118,7 +136,7 @@ export class ShardSize {
 
   #measureHeaders(records: RecordWriter, page: LoadedRange): void {
     for (const { id, value } of page.entries) {
-      this.bytes += sizeOfRecord(id, value);
+      this.bytes += sizeOfKey(id, value);
       this.#enqueue(records, value);
     }
     this.#unread = restOf(page);

@@ -13,8 +13,9 @@ describe("the layout of records", () => {
     shard.time = 0x018b_cfe5_6800;
     shard.run("set", "s", "v");
     shard.run("set", "t", "w", "pxat", 0x018b_cfe5_6c00);
-    shard.run("hset", "h", "f", "value");
+    shard.runUnpacked("hset", "h", "f", "value");
     shard.run("sadd", "m", "x", "y");
+    shard.run("hset", "p", "f", "value", "e", "");
     const stored = [...shard.records.spaces].flatMap(([space, records]) =>
       [...records].map(([id, value]) => [space, id, binaryString(value)].map(hex).join(" ").trimEnd()),
     );
@@ -24,6 +25,7 @@ describe("the layout of records", () => {
       "650000000000000004 79",
       "6b00000000 68 02000000000000000300000000000000030000000000000001e30c2799",
       "6b00000000 6d 03000000000000000400000000000000040000000000000002",
+      "6b00000000 70 0e000000000000000502000100056676616c75650001000065",
       "6b00000000 73 01000000000000000176",
       "6b00000000 74 8100000000000000020000018bcfe56c0077",
       "7800000000 0000018bcfe56c0074 00",

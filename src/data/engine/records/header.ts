@@ -4,11 +4,12 @@
  * nothing.
  */
 import { ALL_TYPES, type NamedType, type TypeName, TYPES } from "../../../api/types/table.ts";
+import { invariant } from "../../../core/assert.ts";
 import { readU64, writeU64 } from "../../../core/encoding/big-endian.ts";
 import { elementSpaceOf } from "./record-ids.ts";
 import { allocate, copyOf, restOf } from "./slab.ts";
 
-/** A string is its header alone. All other types are collections, which have their own element space. */
+/** A string is its header alone, and so is a packed hash. Other keys are collections, with their own element space. */
 export const STRING = TYPES.string.code;
 export type KeyType = (typeof TYPES)[TypeName]["code"];
 export type CollectionType = Exclude<KeyType, typeof STRING>;
@@ -16,6 +17,8 @@ export type CollectionType = Exclude<KeyType, typeof STRING>;
 const TYPE_MASK = 0x0f;
 const HAS_EXPIRY = 0x80;
 
+/** The stored code of a hash whose fields lie in its header (`packed-hash.ts`). */
+export const PACKED_HASH = 14;
 /** The stored code of a hash whose fields have deadlines. Older versions refuse it as an unknown type. */
 const EXPIRING_HASH = 15;
 /** Offsets in the body of such a header. */
@@ -41,7 +44,11 @@ export type Header = Uint8Array;
 
 export function headerType(header: Header): number {
   const code = header[0]! & TYPE_MASK;
-  return code === EXPIRING_HASH ? TYPES.hash.code : code;
+  return code === PACKED_HASH || code === EXPIRING_HASH ? TYPES.hash.code : code;
+}
+
+export function isPacked(header: Header): boolean {
+  return (header[0]! & TYPE_MASK) === PACKED_HASH;
 }
 
 /** Whether this is a hash in which at least one field has a deadline. */
@@ -61,8 +68,9 @@ export function endOfKey(header: Header): number {
   return last !== 0 && (expiry === 0 || last < expiry) ? last : expiry;
 }
 
-/** Like `elementCount`, without the records that hold the deadlines of fields. */
+/** Like `elementCount`, with packed fields and without the records that hold deadlines. */
 export function fieldCount(header: Header): number {
+  if (isPacked(header)) return header[bodyOffset(header)]!;
   return hasDeadlines(header) ? readU64(header, bodyOffset(header) + FIELDS_AT) : elementCount(header);
 }
 
@@ -96,12 +104,22 @@ export function typeName(header: Header): string {
   return typeFacts(header)?.name ?? "unknown";
 }
 
+export function isString(header: Header): boolean {
+  return (header[0]! & TYPE_MASK) === STRING;
+}
+
+/** Whether the key has records besides its header. */
 export function isCollection(header: Header): boolean {
-  return headerType(header) !== STRING;
+  return !isString(header) && !isPacked(header);
 }
 
 export function headerVersion(header: Header): number {
   return readU64(header, VERSION_OFFSET);
+}
+
+/** For a header that is not stored yet. */
+export function writeVersion(header: Header, version: number): void {
+  writeU64(header, VERSION_OFFSET, version);
 }
 
 /** Wall-clock milliseconds; 0 when the key does not expire. */
@@ -123,13 +141,14 @@ export function stringValue(header: Header): Uint8Array {
   return restOf(header, bodyOffset(header));
 }
 
-/** How many elements the collection has. */
+/** How many records the collection has in its space. A packed hash has none. */
 export function elementCount(header: Header): number {
-  return readU64(header, bodyOffset(header) + 8);
+  return isPacked(header) ? 0 : readU64(header, bodyOffset(header) + 8);
 }
 
 /** The space of the collection's elements. */
 export function elementSpace(header: Header): string {
+  invariant(!isPacked(header), "a packed hash has no element space");
   return elementSpaceOf(readU64(header, bodyOffset(header)));
 }
 
@@ -148,6 +167,12 @@ export function newCollectionHeader(type: CollectionType, version: number, count
   writeU64(header, PLAIN_BODY, version);
   writeU64(header, PLAIN_BODY + 8, count);
   return header;
+}
+
+/** The same for a hash, which keeps the expiry of the packed one that it replaces. */
+export function newHashHeader(packed: Header | undefined, version: number, count: number): Header {
+  const header = newCollectionHeader(TYPES.hash.code, version, count);
+  return packed === undefined ? header : withExpiry(header, version, expireAt(packed));
 }
 
 /** The same collection with another number of elements. */

@@ -10,16 +10,18 @@ const SLAB_BYTES = 16 * 1024;
 const slabs = new Slabs(SLAB_BYTES);
 
 /**
- * A view of the bytes from an offset on, or a copy if the array is small: a view would make V8 move such an
- * array out of its heap, which costs far more.
+ * A view of some bytes, or a copy if the array is small: a view would make V8 move such an array out of its heap,
+ * which costs far more.
  */
-export function restOf(bytes: Uint8Array, from: number): Uint8Array {
-  const length = bytes.length - from;
+export function partOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
+  const length = to - from;
   if (bytes.length > ON_HEAP_BYTES) return new Uint8Array(bytes.buffer, bytes.byteOffset + from, length);
-  const rest = new Uint8Array(length);
-  for (let i = 0; i < length; i++) rest[i] = bytes[from + i]!;
-  return rest;
+  const part = new Uint8Array(length);
+  for (let i = 0; i < length; i++) part[i] = bytes[from + i]!;
+  return part;
 }
+
+export const restOf = (bytes: Uint8Array, from: number): Uint8Array => partOf(bytes, from, bytes.length);
 
 /** `length` zeros. */
 export function allocate(length: number): Uint8Array {

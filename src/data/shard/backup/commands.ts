@@ -17,11 +17,13 @@ import {
   headerType,
   headerVersion,
   isCollection,
+  isPacked,
   newElementSpace,
   typeName,
   withCollectionId,
   withExpiry,
 } from "../../engine/records/header.ts";
+import { isWellPacked } from "../../engine/records/packed-hash.ts";
 import { copyOf } from "../../engine/records/slab.ts";
 import { findKey, findKeyToReplace, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
@@ -44,10 +46,15 @@ function checked(piece: Piece, { clusterVersion }: ShardContext): Piece {
   const { header, follows, elements } = piece;
   if (header === null) return piece;
   const hasElements = follows !== "" || elements.length > 0;
-  if (typeName(header) === "unknown" || (hasDeadlines(header) && clusterVersion < SINCE.fieldExpiry))
+  const since = isPacked(header) ? SINCE.packedHashes : hasDeadlines(header) ? SINCE.fieldExpiry : 0;
+  if (typeName(header) === "unknown" || clusterVersion < since)
     throw new CodecError("its type is unknown to this version");
   const least = hasDeadlines(header) ? fieldOrderOffset(header) : bodyOffset(header) + (hasElements ? 16 : 0);
-  if (isCollection(header) !== hasElements || header.length < least)
+  if (
+    isCollection(header) !== hasElements ||
+    header.length < least ||
+    (isPacked(header) && !isWellPacked(header))
+  )
     throw new CodecError("its header does not fit its type");
   return piece;
 }

@@ -5,18 +5,21 @@ import type { RecordReader } from "../../../core/records.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { allKeys, writeCommand } from "../../engine/define.ts";
-import { elementSpace, typeName } from "../../engine/records/header.ts";
+import { type ElementRange, findElement, loadedElements, loadElements } from "../../engine/keys/elements.ts";
+import { isCollection, typeName } from "../../engine/records/header.ts";
 import { clearFoundKey, findKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 
 /** The command does not pause between its keys. */
 export const MAX_VACATED_KEYS = 256;
 
+const FIRST_MESSAGE: ElementRange = { from: MESSAGE_PREFIX, limit: 1 };
+
 const deletedAmong = (records: RecordReader, args: Args, context: ShardContext) =>
   args.flatMap((arg) => {
     const header = findKey(records, context, binaryString(arg));
     if (header === undefined || typeName(header) !== "hash") return [];
-    const progress = progressIn(records.get(elementSpace(header), PROGRESS_FIELD));
+    const progress = progressIn(findElement(records, header, PROGRESS_FIELD));
     return progress !== null && isDeleted(progress) ? { arg, header, progress } : [];
   });
 
@@ -36,12 +39,15 @@ export const vacateCommand: CommandSpec = writeCommand({
   ranges: (records, args, context) =>
     deletedAmong(records, args, context)
       .filter(({ progress }) => progress.isKept)
-      .map(({ header }) => ({ space: elementSpace(header), from: MESSAGE_PREFIX, limit: 1 })),
+      .flatMap(({ header }) => loadElements(header, FIRST_MESSAGE)),
   run(records, args, context) {
     const busy: Uint8Array[] = [];
     let range = 0;
     for (const { arg, header, progress } of deletedAmong(records, args, context)) {
-      const field = progress.isKept ? context.loaded[range++]!.entries[0]?.id : undefined;
+      const loaded = progress.isKept && isCollection(header) ? context.loaded[range++] : undefined;
+      const field = progress.isKept
+        ? loadedElements(header, FIRST_MESSAGE, loaded)!.entries[0]?.id
+        : undefined;
       if (field?.startsWith(MESSAGE_PREFIX) || progress.tables?.backlog !== undefined) busy.push(arg);
       else clearFoundKey(records, context, binaryString(arg), header);
     }

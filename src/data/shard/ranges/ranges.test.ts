@@ -21,7 +21,7 @@ function frozen() {
   const source = new Shard();
   source.run("mset", "a", "stays", "n", "1");
   source.run("set", "o", "brief", "px", "100");
-  source.run("hset", "p", "field", "1");
+  source.runUnpacked("hset", "p", "field", "1");
   source.run(".range-freeze", "1", "m", "z");
   const [parcels] = source.read(call(".range-keys", "1", "1000", "")) as ExportedKeys;
   const [elements] = source.read(call(".range-elements", "1", "1000", "p", "")) as ExportedElements;
@@ -119,7 +119,7 @@ function tracked() {
     return shards[side].run(...words);
   };
   const slots = [Uint8Array.of(32, 0), Uint8Array.of(64, 0)] as const;
-  send("source", "hset", "{a}", "f", "1", "g", "1", "h", "1");
+  shards.source.runUnpacked("hset", "{a}", "f", "1", "g", "1", "h", "1");
   send("source", ".slot-order", Uint8Array.of(0, 0), slots[1]);
   send("target", ".slot-order", slots[1], slots[1]);
   send("source", ".slot-index", "1", slots[0]);

@@ -15,6 +15,7 @@ import {
   indexedTypeNamed,
   indexSpaceOf,
   isCollection,
+  isString,
   stringValue,
   typeName,
 } from "../../engine/records/header.ts";
@@ -60,7 +61,7 @@ const scan = readCommand({
     return [
       last === undefined ? null : binaryBytes(reverse ? last.id : `${last.id}\0`),
       found.map(({ id }) => binaryBytes(id)),
-      values ? found.map(({ value }) => (isCollection(value) ? null : stringValue(value))) : [],
+      values ? found.map(({ value }) => (isString(value) ? stringValue(value) : null)) : [],
     ];
   },
 });

@@ -107,7 +107,7 @@ const exportElements = readCommand({
     const headers = Array.from({ length }, (_, i) =>
       records.get(context.shard.keySpace, keyArg(args, 2 * i + 2)),
     );
-    if (headers.includes(undefined)) return NOTHING_TO_LOAD;
+    if (!headers.every((header) => header !== undefined && isCollection(header))) return NOTHING_TO_LOAD;
     return headers.map((header, i) => ({
       space: elementSpace(header!),
       from: keyArg(args, 2 * i + 3),

@@ -22,9 +22,13 @@ import {
   type Header,
   headerType,
   isCollection,
+  isPacked,
+  isString,
   stringValue,
+  withExpiry,
   withNewCollectionId,
 } from "../../engine/records/header.ts";
+import { packedFields } from "../../engine/records/packed-hash.ts";
 import { copyOf } from "../../engine/records/slab.ts";
 import { findKey, findKeyToReplace, keyVersion, storeKey, storeString } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
@@ -157,14 +161,20 @@ function* importKey(records: RecordWriter, args: Args, context: ShardContext): W
   if (exported instanceof Failure) return exported;
   const [source, elements] = exported;
   if (elements.length > maxElements()) return COLLECTION_TOO_LARGE;
-  const values = isCollection(source) ? elements.map(({ value }) => value) : [stringValue(source)];
+  const values = isString(source)
+    ? [stringValue(source)]
+    : (isPacked(source) ? packedFields(source) : elements).map(({ value }) => value);
   // A record of a tree holds more than a value: a page of several, or a member with its score.
   const slack =
     isCollection(source) && (headerType(source) !== HASH || hasDeadlines(source)) ? 2 * PAGE_BYTES : 0;
   if (values.some(({ length }) => length > context.maxValueBytes + slack)) return VALUE_TOO_LARGE;
   const old = findKeyToReplace(records, context, key);
-  if (!isCollection(source)) {
+  if (isString(source)) {
     storeString(records, context, key, old, values[0]!, expireAt(source));
+    return OK;
+  }
+  if (isPacked(source)) {
+    storeKey(records, context, key, old, withExpiry(source, context.version, expireAt(source)));
     return OK;
   }
   const header = withNewCollectionId(source, context.version);

@@ -14,13 +14,12 @@ import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
 import { VALUE_TOO_LARGE } from "../../engine/failures.ts";
-import { findCollectionToWrite, sizeOf } from "../../engine/keys/elements.ts";
+import { findCollectionToWrite } from "../../engine/keys/elements.ts";
 import { hasDeadlines, headerVersion, withExpiry } from "../../engine/records/header.ts";
-import { copyOf } from "../../engine/records/slab.ts";
-import { elementSpaceToWrite, isAbsentVersion, storeCollection, storeKey } from "../../engine/keys/keys.ts";
+import { isAbsentVersion, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { endsPiece, type Work } from "../../engine/work.ts";
-import { withFields } from "./field-order.ts";
+import { FieldWriter } from "./field-writer.ts";
 import { HASH } from "./hashes.ts";
 
 const MALFORMED = new Failure("ERR the terms of the commit do not fit its arguments");
@@ -56,27 +55,16 @@ function* commit(records: RecordWriter, args: Args, context: ShardContext): Work
   for (let at = firstSet; at < args.length; at++)
     if (args[at]!.length > context.maxValueBytes) return VALUE_TOO_LARGE;
 
-  const space = elementSpaceToWrite(context, hash);
-  const removed: string[] = [];
-  const added: string[] = [];
+  const fields = new FieldWriter(records, context, key, hash);
   for (let at = 2; at < firstSet; at++) {
     if (endsPiece(at)) yield;
-    const field = keyArg(args, at);
-    if (hash === undefined || records.get(space, field) === undefined) continue;
-    records.delete(space, field);
-    removed.push(field);
+    fields.delete(keyArg(args, at));
   }
-  // A new hash has no records to look for on the disk.
-  const created = hash === undefined ? new Set<string>() : null;
   for (let at = firstSet; at < args.length; at += 2) {
     if (endsPiece(at - terms.removed)) yield;
-    const field = keyArg(args, at);
-    if (created === null ? records.get(space, field) === undefined : !created.has(field)) added.push(field);
-    created?.add(field);
-    records.put(space, field, copyOf(args[at + 1]!));
+    fields.set(keyArg(args, at), args[at + 1]!);
   }
-  const count = sizeOf(hash) + added.length - removed.length;
-  storeCollection(records, context, key, hash, HASH, count, (header) => withFields(header, added, removed));
+  fields.save();
   if (terms.expiry !== null) {
     const header = records.get(context.shard.keySpace, key)!;
     const at = terms.expiry === 0 ? 0 : context.time + terms.expiry;

@@ -6,9 +6,8 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { readU64, writeU64 } from "../../../core/encoding/big-endian.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
-import { draftOf } from "../../engine/keys/elements.ts";
+import { draftOf, findElement } from "../../engine/keys/elements.ts";
 import {
-  elementSpace,
   expiryId,
   fieldCount,
   fieldExpirySpaceOf,
@@ -114,7 +113,7 @@ export function findField(
     const mayBeDue = firstDeadline(hash) <= context.clock;
     if (mayBeDue && context.isDue(deadlinesOf(records, context, hash).of(field))) return undefined;
   }
-  return records.get(elementSpace(hash), field);
+  return findElement(records, hash, field);
 }
 
 /** How many fields have expired and are not removed yet. */

@@ -110,8 +110,10 @@ test("a hash whose last deadline is gone has the records of one that never had a
   const shard = shardWithHash();
   shard.run("hpersist", "h", "fields", 2, "a", "b");
   const other = new Shard();
-  other.run("hset", "h", "a", 1, "b", 2, "c", 3);
-  for (let i = 0; i < 3; i++) other.run("hset", "h", "a", 1);
+  // The first deadline has unpacked the first hash, which gave it the id 2.
+  other.run("del", "h");
+  other.runUnpacked("hset", "h", "a", 1, "b", 2, "c", 3);
+  for (let i = 0; i < 2; i++) other.run("hset", "h", "a", 1);
   expect(shard.records.dump()).toEqual(other.records.dump());
 });
 

@@ -23,7 +23,7 @@ import {
   parseExpire,
   parseFields,
 } from "./field-arguments.ts";
-import { Fields, hasReservedName, loadReservedNames, RESERVED_NAME } from "./fields.ts";
+import { Fields, loadReservedNames, RESERVED_NAME } from "./fields.ts";
 import { HASH, HDEL_ID } from "./hashes.ts";
 
 const HPERSIST_ID = 828;
@@ -75,7 +75,7 @@ const expireCommand = (unit: ExpiryUnit, time: string, facts: CommandFacts): Com
       if (hash instanceof Failure) return hash;
       const parsed = parseExpire(args, unit, context.time, facts.name);
       if (parsed instanceof Failure) return parsed;
-      if (hasReservedName(context)) return RESERVED_NAME;
+      if (hash.hasReservedName) return RESERVED_NAME;
       const replies = yield* mapped(parsed.fields, (arg) => {
         const field = binaryString(arg);
         if (hash.get(field) === undefined) return NO_FIELD;
@@ -168,8 +168,8 @@ function hgetex(records: RecordWriter, args: Args, context: ShardContext): Work 
   if (hash instanceof Failure) return hash;
   const parsed = parseAccess(args, context.time, "hgetex");
   if (parsed instanceof Failure) return parsed;
-  if (hasReservedName(context)) return RESERVED_NAME;
   const { expiry, fields } = parsed;
+  if (isTime(expiry) && hash.hasReservedName) return RESERVED_NAME;
   if (expiry === "persist") notifyAs(context, HPERSIST_ID);
   else if (isTime(expiry) && expiry.at <= context.time) notifyAs(context, HDEL_ID);
   return readAndChange(records, hash, fields, (field) => {
@@ -191,7 +191,7 @@ function* hsetex(records: RecordWriter, args: Args, context: ShardContext): Work
   );
   const isReserved = (field: string): boolean =>
     isTime(expiry) ? field >= RESERVED_IDS : hash.isReserved(field);
-  if (hasReservedName(context) || fields.some(isReserved)) return RESERVED_NAME;
+  if ((isTime(expiry) && hash.hasReservedName) || fields.some(isReserved)) return RESERVED_NAME;
   if (condition !== null) {
     const found = yield* mapped(fields, (field) => hash.get(field) !== undefined);
     if (found.includes(condition === "fnx")) return REFUSED;

@@ -4,20 +4,23 @@ import { MAX_ORDERED_FIELDS } from "./field-order.ts";
 
 const fields = (shard: Shard, key: string): unknown => shard.run("hkeys", key);
 
-test("a small hash answers its fields in the order in which they came, whatever happens to it", () => {
-  const shard = new Shard();
-  shard.run("hset", "h", "c", 1, "a", 2, "b", 3);
-  shard.run("hincrby", "h", "0", 1);
-  shard.run("hset", "h", "a", 4, "z", 5);
-  expect(fields(shard, "h")).toEqual(["c", "a", "b", "0", "z"]);
-  shard.run("hdel", "h", "a", "0");
-  shard.run("hset", "h", "a", 6);
-  shard.run("expire", "h", 100);
-  shard.run("copy", "h", "copy");
-  shard.run("rename", "h", "i");
-  for (const key of ["i", "copy"]) expect(fields(shard, key)).toEqual(["c", "b", "z", "a"]);
-  expect(shard.run("hvals", "i")).toEqual(["1", "3", "5", "6"]);
-});
+test.each(["run", "runUnpacked"] as const)(
+  "a small hash keeps the order in which its fields came (%s)",
+  (create) => {
+    const shard = new Shard();
+    shard[create]("hset", "h", "c", 1, "a", 2, "b", 3);
+    shard.run("hincrby", "h", "0", 1);
+    shard.run("hset", "h", "a", 4, "z", 5);
+    expect(fields(shard, "h")).toEqual(["c", "a", "b", "0", "z"]);
+    shard.run("hdel", "h", "a", "0");
+    shard.run("hset", "h", "a", 6);
+    shard.run("expire", "h", 100);
+    shard.run("copy", "h", "copy");
+    shard.run("rename", "h", "i");
+    for (const key of ["i", "copy"]) expect(fields(shard, key)).toEqual(["c", "b", "z", "a"]);
+    expect(shard.run("hvals", "i")).toEqual(["1", "3", "5", "6"]);
+  },
+);
 
 test("a large hash keeps no order, also not when it is small again", () => {
   const shard = new Shard();

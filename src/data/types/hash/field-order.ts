@@ -1,5 +1,5 @@
 /**
- * Small hashes return their fields in insertion order, as in Redis. The header stores the order after the
+ * Small hashes return their fields in insertion order, as in Redis. Unless they are packed, the header stores the order after the
  * field count: the FNV-1a of the name of each field that was added and not removed since. Larger hashes
  * store no order and use byte order.
  *
@@ -10,7 +10,7 @@
 import { readU32, writeU32 } from "../../../core/encoding/big-endian.ts";
 import { fnv1a } from "../../../core/encoding/fnv.ts";
 import type { LoadedRange } from "../../../core/records.ts";
-import { fieldCount, fieldOrderOffset, type Header } from "../../engine/records/header.ts";
+import { fieldCount, fieldOrderOffset, type Header, isPacked } from "../../engine/records/header.ts";
 import { allocate } from "../../engine/records/slab.ts";
 
 type Entries = LoadedRange["entries"];
@@ -55,8 +55,9 @@ export function withFields(header: Header, added: readonly string[], removed: re
 const places = new Uint8Array(4 * MAX_ORDERED_FIELDS);
 const slotOf = (hash: number): number => hash & (places.length - 1);
 
-/** `entries`: all fields of the hash, in byte order. */
+/** `entries`: all fields of the hash, from `wholeEntries`. */
 export function inOrder(header: Header, entries: Entries): Entries {
+  if (isPacked(header)) return entries;
   const order = orderOf(header);
   if (order.length === 0) return entries;
   places.fill(0);

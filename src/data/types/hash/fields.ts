@@ -1,6 +1,6 @@
 /**
  * One command's view of a hash whose fields have deadlines, or may get some. Changes are buffered until
- * `save`. A field that has expired counts as absent.
+ * `save`. A field that has expired counts as absent. A change unpacks a packed hash.
  */
 import { TYPES } from "../../../api/types/table.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
@@ -9,17 +9,25 @@ import { keyArg } from "../../engine/arguments/arguments.ts";
 import type { ExpiryUnit } from "../../engine/arguments/expiry-time.ts";
 import type { Args } from "../../engine/contract.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
-import { draftOf, findCollection, NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
 import {
-  elementSpace,
+  draftOf,
+  type ElementRange,
+  findCollection,
+  loadedElements,
+  loadElements,
+  NOTHING_TO_LOAD,
+} from "../../engine/keys/elements.ts";
+import {
   fieldCount,
   hasDeadlines,
   type Header,
-  newCollectionHeader,
+  isPacked,
+  newHashHeader,
   RESERVED_IDS,
   withCount,
   withDeadlines,
 } from "../../engine/records/header.ts";
+import { packedFields } from "../../engine/records/packed-hash.ts";
 import { removeKey, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import type { Work } from "../../engine/work.ts";
@@ -30,6 +38,8 @@ export const RESERVED_NAME = new Failure(
   `ERR a hash whose fields expire cannot have a field that begins with ${RESERVED_IDS.length} bytes 0xff`,
 );
 
+const FIRST_RESERVED: ElementRange = { from: RESERVED_IDS, limit: 1 };
+
 /** `ranges` of a command that may give a hash its first deadline: looks for a field with a reserved name. */
 export function loadReservedNames(
   records: RecordReader,
@@ -38,17 +48,16 @@ export function loadReservedNames(
 ): readonly RangeRequest[] {
   const hash = findCollection(records, context, keyArg(args, 0), TYPES.hash.code);
   if (hash === undefined || hash instanceof Failure || hasDeadlines(hash)) return NOTHING_TO_LOAD;
-  return [{ space: elementSpace(hash), from: RESERVED_IDS, limit: 1 }];
+  return loadElements(hash, FIRST_RESERVED);
 }
-
-/** Whether `loadReservedNames` found one. */
-export const hasReservedName = ({ loaded }: ShardContext): boolean => (loaded[0]?.entries.length ?? 0) > 0;
 
 export class Fields {
   readonly #records: RecordReader;
   readonly #context: ShardContext;
   readonly #key: string;
   readonly #old: Header | undefined;
+  /** The same, unless it is packed. Then its fields begin the draft of a new collection. */
+  readonly #collection: Header | undefined;
   readonly #draft: Draft;
   readonly #deadlines: FieldDeadlines;
   readonly #added = new Set<string>();
@@ -62,9 +71,19 @@ export class Fields {
     this.#context = context;
     this.#key = key;
     this.#old = hash;
-    this.#draft = draftOf(records, context, hash);
+    this.#collection = hash !== undefined && isPacked(hash) ? undefined : hash;
+    this.#draft = draftOf(records, context, this.#collection);
     this.#deadlines = new FieldDeadlines(this.#draft);
     this.#isExpiring = hash !== undefined && hasDeadlines(hash);
+    if (hash === undefined || !isPacked(hash)) return;
+    for (const { id, value } of packedFields(hash)) this.set(id, value);
+    this.#draft.changed = false;
+  }
+
+  /** Whether a field stands in the way of the first deadline. Needs `loadReservedNames`. */
+  get hasReservedName(): boolean {
+    const found = this.#old && loadedElements(this.#old, FIRST_RESERVED, this.#context.loaded[0]);
+    return found !== undefined && found.entries.length > 0;
   }
 
   isReserved(field: string): boolean {
@@ -139,7 +158,9 @@ export class Fields {
   *save(records: RecordWriter): Work<void> {
     if (!this.#draft.changed) return;
     const [context, key, old, deadlines] = [this.#context, this.#key, this.#old, this.#deadlines];
-    const fields = (old === undefined ? 0 : fieldCount(old)) + this.#added.size - this.#removed.length;
+    const collection = this.#collection;
+    const fields =
+      (collection === undefined ? 0 : fieldCount(collection)) + this.#added.size - this.#removed.length;
     const expiring = this.#isExpiring ? deadlines.size : 0;
     const first = expiring === 0 ? 0 : deadlines.at(0);
     const last = expiring > 0 && expiring === fields ? deadlines.at(expiring - 1) : 0;
@@ -150,9 +171,9 @@ export class Fields {
     yield* this.#draft.writeInPieces(records);
     const { size } = this.#draft;
     const counted =
-      old === undefined
-        ? newCollectionHeader(TYPES.hash.code, context.version, size)
-        : withCount(old, context.version, size);
+      collection === undefined
+        ? newHashHeader(old, context.version, size)
+        : withCount(collection, context.version, size);
     const header = withFields(withDeadlines(counted, fields, first, last), [...this.#added], this.#removed);
     storeKey(records, context, key, old, header, this.#givenIn);
   }

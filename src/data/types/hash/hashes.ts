@@ -1,10 +1,8 @@
-/** Hashes: every field is a record of its own. */
+/** The commands of hashes. */
 import { TYPES } from "../../../api/types/table.ts";
-import { SmallMap } from "../../../core/algorithms/small-map.ts";
 import { type Binary, binaryBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter, LoadedRecord } from "../../../core/records.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { failureOrNull, integerArg, keyArg } from "../../engine/arguments/arguments.ts";
 import {
   addLongDoubles,
@@ -32,30 +30,21 @@ import {
   loadWhole,
   nameOf,
   readsCollection,
-  sizeOf,
   wholeEntries,
 } from "../../engine/keys/elements.ts";
-import {
-  elementCount,
-  elementSpace,
-  hasDeadlines,
-  type Header,
-  RESERVED_IDS,
-} from "../../engine/records/header.ts";
+import { hasDeadlines, type Header, RESERVED_IDS } from "../../engine/records/header.ts";
 import { copyOf } from "../../engine/records/slab.ts";
-import { elementSpaceToWrite, storeCollection } from "../../engine/keys/keys.ts";
 import { idOf } from "../../engine/records/record-ids.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { atOnce, endsPiece, inPieces, mapped, valuesOf, type Work } from "../../engine/work.ts";
 import { countDue, countLive, findField, liveFields } from "./deadlines.ts";
-import { inOrder, withFields } from "./field-order.ts";
+import { inOrder } from "./field-order.ts";
+import { FieldWriter } from "./field-writer.ts";
 import { Fields, RESERVED_NAME } from "./fields.ts";
 
 export const HASH = TYPES.hash.code;
 
 export const HDEL_ID = 134;
-
-const NONE: readonly string[] = [];
 
 const valueOf = (
   records: RecordReader,
@@ -64,40 +53,26 @@ const valueOf = (
   field: Binary,
 ): Uint8Array | undefined => hash && findField(records, context, hash, idOf(field));
 
-/** Stores the field, which keeps its deadline, and counts it if it is new. `value` is kept. */
-export function storeField(
+/** Stores the field, which keeps its deadline, and counts it if it is new. */
+function storeField(
   records: RecordWriter,
   context: ShardContext,
   key: string,
   hash: Header | undefined,
   field: string,
-  value: Uint8Array,
+  value: Binary,
 ): Failure | null {
   if (hash !== undefined && hasDeadlines(hash)) {
     if (field >= RESERVED_IDS) return RESERVED_NAME;
     const fields = new Fields(records, context, key, hash);
-    fields.set(field, value);
+    fields.set(field, copyOf(value));
     atOnce(fields.save(records));
     return null;
   }
-  const space = elementSpaceToWrite(context, hash);
-  const added = hash === undefined || records.get(space, field) === undefined ? [field] : [];
-  records.put(space, field, value);
-  storeFields(records, context, key, hash, added);
+  const fields = new FieldWriter(records, context, key, hash);
+  fields.set(field, value);
+  fields.save();
   return null;
-}
-
-/** Stores the header of a hash without deadlines, which has gained these fields. */
-function storeFields(
-  records: RecordWriter,
-  context: ShardContext,
-  key: string,
-  hash: Header | undefined,
-  added: readonly string[],
-): void {
-  storeCollection(records, context, key, hash, HASH, sizeOf(hash) + added.length, (header) =>
-    withFields(header, context.clusterVersion >= SINCE.hashOrder ? added : NONE, NONE),
-  );
 }
 
 /** A field that is overwritten loses its deadline. */
@@ -141,20 +116,14 @@ function* setFields(
   if (hash !== undefined && hasDeadlines(hash))
     return yield* setExpiringFields(records, args, new Fields(records, context, key, hash));
 
-  const space = elementSpaceToWrite(context, hash);
-  const added: string[] = [];
-  // A new hash is not read, so it needs another way to notice a field that is given twice.
-  const given = hash === undefined && args.length > 3 ? new SmallMap<true>() : null;
+  const fields = new FieldWriter(records, context, key, hash);
+  let added = 0;
   for (let i = 1; i < args.length; i++) {
     if (endsPiece(i)) yield;
-    if (i % 2 === 0) continue;
-    const field = keyArg(args, i);
-    if ((hash === undefined ? given?.get(field) : records.get(space, field)) === undefined) added.push(field);
-    given?.set(field, true);
-    records.put(space, field, copyOf(args[i + 1]!));
+    if (i % 2 === 1 && fields.set(keyArg(args, i), args[i + 1]!)) added++;
   }
-  storeFields(records, context, key, hash, added);
-  return added.length;
+  fields.save();
+  return added;
 }
 
 export function hset(records: RecordWriter, args: BinaryArgs, context: ShardContext): Work {
@@ -168,18 +137,13 @@ function* hdel(records: RecordWriter, args: BinaryArgs, context: ShardContext): 
   if (hash === undefined) return 0;
   if (hasDeadlines(hash))
     return yield* deleteExpiringFields(records, args, new Fields(records, context, key, hash));
-  const space = elementSpace(hash);
-  const removed: string[] = [];
+  const fields = new FieldWriter(records, context, key, hash);
+  let removed = 0;
   yield* inPieces(args.slice(1), (arg) => {
-    const field = idOf(arg);
-    if (records.get(space, field) === undefined) return;
-    records.delete(space, field);
-    removed.push(field);
+    if (fields.delete(idOf(arg))) removed++;
   });
-  if (removed.length === 0) return 0;
-  const count = elementCount(hash) - removed.length;
-  storeCollection(records, context, key, hash, HASH, count, (header) => withFields(header, [], removed));
-  return removed.length;
+  fields.save();
+  return removed;
 }
 
 type Entries = readonly LoadedRecord[];
@@ -267,7 +231,7 @@ export const hashCommands: readonly CommandSpec[] = [
       if (hash instanceof Failure) return hash;
       if (valueOf(records, context, hash, args[1]!) !== undefined) return 0;
       if (Math.max(args[1]!.length, args[2]!.length) > context.maxValueBytes) return VALUE_TOO_LARGE;
-      return storeField(records, context, key, hash, keyArg(args, 1), copyOf(args[2]!)) ?? 1;
+      return storeField(records, context, key, hash, keyArg(args, 1), args[2]!) ?? 1;
     },
   }),
   writeCommand({
@@ -390,7 +354,7 @@ function hincrby(records: RecordWriter, args: BinaryArgs, context: ShardContext)
   const sum = addIntegers(value, increment);
   if (sum === undefined) return WOULD_OVERFLOW;
   if (field.length > context.maxValueBytes) return VALUE_TOO_LARGE;
-  return storeField(records, context, key, hash, field, binaryBytes(String(sum))) ?? sum;
+  return storeField(records, context, key, hash, field, String(sum)) ?? sum;
 }
 
 function parseIncrement(arg: Uint8Array): FiniteLongDouble | Failure {

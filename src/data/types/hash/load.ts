@@ -10,8 +10,8 @@ import { SINCE } from "../../../core/versions.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { allKeys, readCommand } from "../../engine/define.ts";
-import { findCollection, sizeOf } from "../../engine/keys/elements.ts";
-import { elementSpace, hasDeadlines } from "../../engine/records/header.ts";
+import { findCollection, findElement } from "../../engine/keys/elements.ts";
+import { fieldCount, hasDeadlines } from "../../engine/records/header.ts";
 import { keyVersion } from "../../engine/keys/keys.ts";
 import { idOf } from "../../engine/records/record-ids.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
@@ -23,13 +23,12 @@ const FULL_REPLY_BYTES = 1024 * 1024;
 function load(records: RecordReader, context: ShardContext, key: string, read: { bytes: number }): Reply {
   const hash = findCollection(records, context, key, HASH);
   if (hash instanceof Failure || (hash !== undefined && hasDeadlines(hash))) return null;
-  let left = sizeOf(hash);
+  let left = hash === undefined ? 0 : fieldCount(hash);
   const reply: Reply[] = [keyVersion(records, context, key), left];
   if (hash === undefined) return reply;
-  const space = elementSpace(hash);
   for (const field of USUAL_FIELDS) {
     if (read.bytes >= FULL_REPLY_BYTES) return null;
-    const value = records.get(space, field);
+    const value = findElement(records, hash, field);
     reply.push(value ?? null);
     read.bytes += value?.length ?? 0;
     if (value !== undefined && --left === 0) break;

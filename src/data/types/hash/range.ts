@@ -7,16 +7,30 @@ import { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { keyArg } from "../../engine/arguments/arguments.ts";
 import { because } from "../../engine/cannot-merge.ts";
-import type { CommandSpec } from "../../engine/contract.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand } from "../../engine/define.ts";
-import { findCollection, NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
-import { elementSpace, hasDeadlines } from "../../engine/records/header.ts";
+import {
+  type ElementRange,
+  findCollection,
+  loadedElements,
+  loadElements,
+  NOTHING_TO_LOAD,
+} from "../../engine/keys/elements.ts";
+import { hasDeadlines } from "../../engine/records/header.ts";
 import { stepSize } from "../../engine/keys/scan-steps.ts";
 import { HAS_DEADLINES } from "./commit.ts";
 import { HASH } from "./hashes.ts";
 
 /** The shard applies no write while a range is loaded. */
 const MAX_BYTES = 1024 * 1024;
+
+const rangeOf = (args: Args, limit: number): ElementRange => ({
+  from: keyArg(args, 1),
+  to: keyArg(args, 2),
+  limit,
+  reverse: keyArg(args, 4) === "1",
+  bytes: MAX_BYTES,
+});
 
 export const rangeCommand: CommandSpec = readCommand({
   id: 836,
@@ -28,11 +42,9 @@ export const rangeCommand: CommandSpec = readCommand({
   peerVersion: SINCE.tables,
   ranges(records, args, context) {
     const header = findCollection(records, context, keyArg(args, 0), HASH);
-    const [from, to, limit] = [keyArg(args, 1), keyArg(args, 2), stepSize(args[3]!)];
-    if (header === undefined || header instanceof Failure || limit instanceof Failure || from >= to)
-      return NOTHING_TO_LOAD;
-    const reverse = keyArg(args, 4) === "1";
-    return [{ space: elementSpace(header), from, to, limit, reverse, bytes: MAX_BYTES }];
+    const limit = stepSize(args[3]!);
+    if (header === undefined || header instanceof Failure || limit instanceof Failure) return NOTHING_TO_LOAD;
+    return keyArg(args, 1) >= keyArg(args, 2) ? NOTHING_TO_LOAD : loadElements(header, rangeOf(args, limit));
   },
   run(records, args, context) {
     const header = findCollection(records, context, keyArg(args, 0), HASH);
@@ -40,7 +52,8 @@ export const rangeCommand: CommandSpec = readCommand({
     if (header instanceof Failure) return header;
     if (limit instanceof Failure) return limit;
     if (header !== undefined && hasDeadlines(header)) return HAS_DEADLINES;
-    const { entries = [], more = false } = context.loaded[0] ?? {};
+    const page = header && loadedElements(header, rangeOf(args, limit), context.loaded[0]);
+    const { entries = [], more = false } = page ?? {};
     return [Number(more), entries.flatMap(({ id, value }) => [binaryBytes(id), value])];
   },
 });

@@ -1,4 +1,4 @@
-/** Hashes: one record for each field. */
+/** Hashes: small ones are packed into their header, and others have one record for each field. */
 import { elementCount, hasDeadlines, RESERVED_IDS } from "../../engine/records/header.ts";
 import { elementScan } from "../../engine/keys/scan-steps.ts";
 import { type DataType, SMALL_COLLECTION } from "../descriptor.ts";

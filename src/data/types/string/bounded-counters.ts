@@ -16,8 +16,8 @@ import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { type CommandFacts, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "../../engine/failures.ts";
-import { expireAt, stringValue } from "../../engine/records/header.ts";
-import { findKeyToWrite, isString, storeString } from "../../engine/keys/keys.ts";
+import { expireAt, isString, stringValue } from "../../engine/records/header.ts";
+import { findKeyToWrite, storeString } from "../../engine/keys/keys.ts";
 import { orFailure, refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 

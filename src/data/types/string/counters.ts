@@ -20,8 +20,8 @@ import {
   WOULD_OVERFLOW,
   WRONG_TYPE,
 } from "../../engine/failures.ts";
-import { bodyOffset, stringValue } from "../../engine/records/header.ts";
-import { findKeyToWrite, isString, storeText } from "../../engine/keys/keys.ts";
+import { bodyOffset, isString, stringValue } from "../../engine/records/header.ts";
+import { findKeyToWrite, storeText } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 
 const DECREMENT_OVERFLOW = new Failure("ERR decrement would overflow");

@@ -4,8 +4,8 @@ import type { RecordReader } from "../../../core/records.ts";
 import type { Failure } from "../../../core/reply.ts";
 import type { Args, Acts, Plan } from "../../engine/contract.ts";
 import { WRONG_TYPE } from "../../engine/failures.ts";
-import { stringValue } from "../../engine/records/header.ts";
-import { findKey, isString } from "../../engine/keys/keys.ts";
+import { isString, stringValue } from "../../engine/records/header.ts";
+import { findKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 
 /** A reply of GET. */

@@ -7,8 +7,15 @@ import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
 import { VALUE_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
-import { bodyOffset, expireAt, type Header, newHeader, STRING } from "../../engine/records/header.ts";
-import { EMPTY, findKeyToWrite, isString, storeKey } from "../../engine/keys/keys.ts";
+import {
+  bodyOffset,
+  expireAt,
+  type Header,
+  isString,
+  newHeader,
+  STRING,
+} from "../../engine/records/header.ts";
+import { EMPTY, findKeyToWrite, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { findString } from "./string-operands.ts";
 

@@ -15,6 +15,7 @@ import {
   expireAt,
   type Header,
   headerType,
+  isString,
   stringValue,
   withExpiry,
 } from "../../engine/records/header.ts";
@@ -22,7 +23,6 @@ import {
   findKey,
   findKeyToReplace,
   findKeyToWrite,
-  isString,
   removeKey,
   storeKey,
   storeString,

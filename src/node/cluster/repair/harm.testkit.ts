@@ -20,6 +20,10 @@ export const element =
   (letter, id) =>
     letter === "e" && id === name;
 
+/** A command that creates a hash with a record for each field, however small it is. */
+export const unpackedHash = (key: string, pairs: string): string =>
+  `hsetex ${key} fields ${pairs.split(" ").length / 2} ${pairs}`;
+
 export const statesOf = ({ damage }: Verification): Record<string, string> =>
   Object.fromEntries(damage?.keys.map(({ key, state }) => [key, state]) ?? []);
 

@@ -6,7 +6,7 @@ import type { Reply } from "../../../core/reply.ts";
 import type { Asked } from "../../../sim/stories.testkit.ts";
 import { commandCall } from "../../../sim/operations/workload.ts";
 import { shardStateOf } from "../../replicas/shard-applier.ts";
-import { element, Harm, header, statesOf } from "./harm.testkit.ts";
+import { element, Harm, header, statesOf, unpackedHash } from "./harm.testkit.ts";
 
 const many = (count: number, word: (i: number) => string): string =>
   Array.from({ length: count }, (_, i) => word(i)).join(" ");
@@ -20,7 +20,7 @@ const all = (state: string) => Object.fromEntries(AFFECTED.map((key) => [key, st
 function allDiffer(replication: Replication = "raft", seed = 1): Harm {
   const story = new Harm(3, replication, seed);
   story.run(
-    "hset u:hash a 1 b 1 c 1",
+    unpackedHash("u:hash", "a 1 b 1 c 1"),
     "sadd u:set x y",
     "sadd u:purged p",
     "set u:counter 1",
@@ -103,9 +103,9 @@ describe("a pause that a busy node has missed", () => {
 
 test("of two replicas, the preferred one does not replace an intact collection with a damaged one", () => {
   const story = new Harm(2);
-  story.run("hset u:c a 1");
+  story.run(unpackedHash("u:c", "a 1"));
   story.remember();
-  story.run("del u:c", "hset u:c b 2");
+  story.run("del u:c", unpackedHash("u:c", "b 2"));
   story.revert("n1", header("u:c"));
   expect(statesOf(story.verify({ prefer: ["n1"] }))).toEqual({ "u:c": "preferred" });
   expect(story.do("n1", "hkeys u:c")).toEqual(["b"]);
@@ -251,13 +251,24 @@ test("a miscounted collection is recounted on all replicas, during writes", () =
 
 test("an intact hash decides which fields there are, and the majority their values", () => {
   const story = new Harm();
-  story.run("hset u:c a 1 b old");
+  story.run(unpackedHash("u:c", "a 1 b old"));
   story.remember();
   story.run("hdel u:c a", "hset u:c b new");
   for (const name of story.names) story.revert(name, element(name === "n3" ? "b" : "a"));
   expect(statesOf(story.verify({}))).toEqual({ "u:c": "preferred" });
   story.expectClean();
   expect(story.do("n1", "hvals u:c")).toEqual(["new"]);
+});
+
+test("an old header of a packed hash is replaced, also where the others have unpacked it since", () => {
+  const story = new Harm();
+  story.run("hset u:small a old", "hset u:grown a old");
+  story.remember();
+  story.run("hset u:small a new", `hset u:grown a new b ${"x".repeat(1000)}`);
+  story.revert("n2", header("u:small"), header("u:grown"), element("b"));
+  expect(statesOf(story.verify({}))).toEqual({ "u:grown": "repaired", "u:small": "repaired" });
+  story.expectClean();
+  expect(["small", "grown"].map((key) => story.do("n2", `hget u:${key} a`))).toEqual(["new", "new"]);
 });
 
 test("of two replicas, the operator has to prefer one", () => {
@@ -290,7 +301,7 @@ describe("on a single node", () => {
 
   describe.each([
     ["a set", ["sadd u:c a b"], "srem", "scard", 2, ["smembers u:c", "sunion u:none u:c", "zunion 1 u:c"]],
-    ["a hash", ["hset u:c a 1 b 1"], "hdel", "hlen", 2, ["hkeys u:c", "dump u:c"]],
+    ["a hash", [unpackedHash("u:c", "a 1 b 1")], "hdel", "hlen", 2, ["hkeys u:c", "dump u:c"]],
     [
       "a hash with deadlines",
       ["hset u:c a 1 b 1", "hexpire u:c 900 fields 1 b"],
@@ -428,7 +439,7 @@ describe("on a single node", () => {
     story.run(
       "xgroup create u:x readers 0",
       "xreadgroup group readers me streams u:x >",
-      "hset u:h l\0\0\0\0\0\0 1",
+      unpackedHash("u:h", "l\0\0\0\0\0\0 1"),
     );
     for (const left of [500, 40, 3, 1]) {
       expect(statesOf(story.verify())).toEqual({});

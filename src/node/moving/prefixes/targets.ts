@@ -14,7 +14,7 @@ import { bytesOfPiece, FATE, type Piece } from "../../../data/engine/keys/backup
 import {
   expireAt,
   hasDeadlines,
-  isCollection,
+  isString,
   stringValue,
   typeName,
 } from "../../../data/engine/records/header.ts";
@@ -69,7 +69,7 @@ export function whyUnfit(
   { id, value }: LoadedRecord,
 ): string | null {
   if (id.length > limits.maxKeyBytes) return `${textOfKey(id)} is longer than ${limits.maxKeyBytes} bytes`;
-  if (promisesOf(replication).ordered || !isCollection(value)) return null;
+  if (promisesOf(replication).ordered || isString(value)) return null;
   const type = typeName(value);
   if (!isMerging(replication) || typeNamed(type)?.merging === undefined)
     return `${textOfKey(id)} is a ${type}`;

@@ -12,9 +12,10 @@ import { shardOfKey } from "../../../core/placement/layout.ts";
 import { waitsForAll } from "../../../core/replication/in-sync.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { callIn } from "../../../data/engine/database-call.ts";
 import { FATE, writePiece } from "../../../data/engine/keys/backup-pieces.ts";
-import { newHeader, STRING } from "../../../data/engine/records/header.ts";
+import { isPacked, newHeader, STRING } from "../../../data/engine/records/header.ts";
 import { SPACE as LIBRARIES } from "../../../data/scripts/libraries.ts";
 import { sha1 } from "../../../data/scripts/sha1.ts";
 import { MAX_VACATED_KEYS } from "../../../data/shard/backup/deleted-objects.ts";
@@ -26,7 +27,12 @@ import { hasDamagedKeys } from "../../../node/catalog/damaged-keys.ts";
 import { localityOf, maxReplicas, whyPinUnmet, withLocality } from "../../../node/catalog/locality.ts";
 import { floorAboveKeyspace } from "../../../node/catalog/numbers.ts";
 import { covers, isRunning, overlaps, RUN_TOKEN } from "../../../node/catalog/restoring.ts";
-import { type ClosedKeys, DEFAULT_KEYSPACE, storingNodes } from "../../../node/catalog/state.ts";
+import {
+  type ClosedKeys,
+  clusterVersion,
+  DEFAULT_KEYSPACE,
+  storingNodes,
+} from "../../../node/catalog/state.ts";
 import { isAdministrator, mayHaveDeletedUsers } from "../../../node/catalog/users.ts";
 import { type MeasuredDisk, shareOf } from "../../../node/catalog/planner/fit.ts";
 import { inParallel } from "../attempts.ts";
@@ -70,6 +76,10 @@ export class Restores implements RestoreEndpoint {
   constructor(node: KvorumNode, { isExactCopy = false } = {}) {
     this.#node = node;
     this.#isExactCopy = isExactCopy;
+  }
+
+  get packsHashes(): boolean {
+    return clusterVersion(accessOf(this.#node).catalog) >= SINCE.packedHashes;
   }
 
   async inspect(name: string, prefix: string, regions?: readonly string[]): Promise<Target> {
@@ -484,7 +494,7 @@ function batchesOf(keyspace: KeyspaceInfo, pieces: readonly EncodedPiece[]): [Sh
   for (const [at, each] of pieces.entries()) {
     const { piece, key } = each;
     checkKeyLength(keyspace, piece.key.length);
-    if (perKey && (piece.header === null || piece.elements.length > 0))
+    if (perKey && (piece.header === null || piece.elements.length > 0 || isPacked(piece.header)))
       throw new BackupError(`${name} cannot hold collections`, "Restore under another name with --as.");
     const shard = shardList.length === 1 ? 0 : shardOfKey(keyspace, key);
     const batch = perKey ? at : shard;

@@ -80,6 +80,11 @@ const HEEDS_DAMAGE = z.object({
     description: "Also cut keyspaces with keys that are closed as damaged, and say so in the notes.",
   }),
 });
+const READS_PACKED_HASHES = z.object({
+  readsPackedHashes: z.literal("true").optional().meta({
+    description: "The caller knows the backups of 2.0.0. Required once the upgrade to that is final.",
+  }),
+});
 const BODY = { bytes: MAX_CHUNK_BYTES, of: "a restore" };
 
 function post<Input>(name: string, definition: Definition<Input>): Route {
@@ -194,10 +199,13 @@ export const BACKUP_ROUTES: readonly Route[] = [
     summary: "Whether a keyspace exists, and has keys with a prefix (one character for each byte)",
     input: z.strictObject({ keyspace: z.string(), prefix: z.string(), regions: specSchema.shape.regions }),
     answer: targetSchema.extend({ closes: TRUE, matches: TRUE, hasDenseSerials: TRUE }),
-    run: async ({ restores }, { keyspace, prefix, regions }) => ({
-      ...(await restores.inspect(keyspace, prefix, regions)),
-      ...ABILITIES,
-    }),
+    query: READS_PACKED_HASHES,
+    async run({ restores }, { keyspace, prefix, regions }, _, query) {
+      // Commands up to 1.4.0 would miss the timers and messages of small objects, which would then never be due.
+      if (restores.packsHashes && parsed(READS_PACKED_HASHES, query).readsPackedHashes === undefined)
+        throw outdatedCommand();
+      return { ...(await restores.inspect(keyspace, prefix, regions)), ...ABILITIES };
+    },
   }),
   post("restore/unfinished", {
     summary: "The keys of all unfinished restores",
