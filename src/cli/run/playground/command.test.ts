@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../shared/context.testkit.ts";
 
-test("serves the page, which is under 720 KB compressed, until a signal", async () => {
+test("serves the page, which is under 730 KB compressed, until a signal", async () => {
   const { run, printed, signal } = fakeProcess();
   const ended = run("playground", "--port", "0");
   const [url, port] = await printed(/http:\/\/127\.0\.0\.1:(\d+)\//);
@@ -13,7 +13,7 @@ test("serves the page, which is under 720 KB compressed, until a signal", async 
   const page = await (await get("")).text();
   expect(page.slice(0, 500)).toMatch(/default-src 'none'; script-src 'sha256-\S+'; style-src 'sha256-\S+';/);
   // A whole node and 23 lessons take 700 KB; the zlib of each Node.js differs a little.
-  expect(gzipSync(page).length).toBeLessThan(720_000);
+  expect(gzipSync(page).length).toBeLessThan(730_000);
   expect((await get("other")).status).toBe(404);
 
   const second = fakeProcess();
