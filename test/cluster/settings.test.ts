@@ -41,7 +41,7 @@ test("CONFIG SET notify-keyspace-events sets the cluster's value, and a reset re
   expect(await node.redis.call("CONFIG", "GET", "notify-keyspace-events")).toContain("xK");
 });
 
-test("the size of a shard counts its tables and the files of its large values", async () => {
+test("the size of a shard counts its tables and the slots of its large values", async () => {
   const { state } = (node.server.node as Node).running!.storage;
   const flush = promisify((done: (error: Error | null) => void) => state.flush(done));
   const { group } = node.server.node.shards()[0]!;
@@ -49,9 +49,11 @@ test("the size of a shard counts its tables and the files of its large values", 
     await node.redis.call("SET", "large", randomBytes(1_000_000));
     await flush();
   }
-  await node.redis.pipeline(...Array.from({ length: 100 }, (_, i) => ["SET", `k${i}`, randomBytes(10_000)]));
+  await node.redis.pipeline(...Array.from({ length: 1000 }, (_, i) => ["SET", `k${i}`, randomBytes(1000)]));
   await flush();
   // Makes LevelDB write its buffer to a table.
   state.reclaim();
-  await expect.poll(async () => (await promisify(state.sizeOf.bind(state))(group))! / 1e6).toBeCloseTo(2, 1);
+  const megabytes = async (): Promise<number> => (await promisify(state.sizeOf.bind(state))(group))! / 1e6;
+  // A slot may be a ninth larger than its value.
+  await expect.poll(megabytes).toSatisfy((size: number) => size > 2 && size < 2.2);
 });
