@@ -24,8 +24,14 @@ test("what fills in the first half hour has not grown", () => {
   expect(grownWith((minute, steady) => ({ ...steady, "n1 rss": 1e7 * Math.min(minute, 30) }))).toEqual([]);
 });
 
+test("two more buffers of sockets are no growth", () => {
+  const buffers = (minute: number): number => 7e5 + (minute < 80 ? 0 : 2 * 65_536);
+  expect(grownWith((minute, steady) => ({ ...steady, "n1 buffers": buffers(minute) }))).toEqual([]);
+});
+
 test.each([
   ["n1 resident MiB", (minute: number) => ({ "n1 rss": 1e8 + 3e5 * minute })],
+  ["n1 live buffers MiB", (minute: number) => ({ "n1 buffers": 7e5 + 5e3 * minute })],
   ["n1 open files", (minute: number) => ({ "n1 descriptors": 50 + minute / 5 })],
   ["n1 disk MiB", (minute: number) => ({ "n1 bytes in state": 1e5 * minute })],
   ["n1 CPU ms per action", (minute: number) => ({ "n1 cpuUs": 1e4 * minute ** 2 })],

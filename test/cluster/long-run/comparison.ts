@@ -4,6 +4,8 @@ import type { Counts } from "../year/counts.testkit.ts";
 const MiB = 2 ** 20;
 /** Memory, files and disk may rise by this share, since they vary that much under a steady load. */
 const ALLOWED_RISE = 0.1;
+/** Sockets take and return buffers of 64 KiB, and one of them is a tenth of all that an object server has. */
+const ALLOWED_BUFFERS_MIB = (4 * 64) / 1024;
 
 export interface Row {
   readonly figure: string;
@@ -37,6 +39,9 @@ const diskBytes = (process: string, sample: Counts): number =>
     Object.entries(sample).flatMap(([name, bytes]) => (name.startsWith(`${process} bytes in `) ? bytes : [])),
   );
 
+const allowedRise = (name: string, before: number): number =>
+  Math.max(before * ALLOWED_RISE, name === "live buffers MiB" ? ALLOWED_BUFFERS_MIB : 0);
+
 export function compare(
   samples: readonly Counts[],
   processes: readonly string[],
@@ -56,7 +61,7 @@ export function compare(
         second: before,
         last: last![name]!,
         // A figure that is missing at the end has not been shown to level off.
-        hasGrown: !(last![name]! <= before * (1 + ALLOWED_RISE)),
+        hasGrown: !(last![name]! <= before + allowedRise(name, before)),
       }));
   });
 }
