@@ -261,10 +261,10 @@ export const historySchema = z.object({
     .nullable()
     .meta({ description: "The time of the cluster's last backup, in any place." }),
   floor: z.int().meta({ description: "Above the command numbers that the keyspace has used." }),
-  onlyUsers: z.array(z.string()).exactOptional().meta({
-    description:
-      "The cluster's users, if others may have been deleted. A restore then adds only those that an earlier one of the same backup has left.",
-  }),
+  users: z
+    .array(z.string())
+    .exactOptional()
+    .meta({ description: "The names of the cluster's users. Absent up to 1.4.0." }),
 });
 
 export const diskSchema = z.object({
@@ -293,6 +293,10 @@ export const alarmsSchema = z.strictObject({
 
 export const finishSchema = z.strictObject({
   users: usersSchema,
+  usersBefore: z
+    .array(z.string())
+    .exactOptional()
+    .meta({ description: "The cluster's users when the restore began. By default, those that it has now." }),
   keys: z.array(closedKeys),
   alarms: z.array(alarmsSchema).meta({ description: "Those whose index is among the closed keys." }),
   recalls: z.array(recallSchema),
@@ -389,7 +393,8 @@ export interface RestoreEndpoint {
   code(chunk: Uint8Array): Promise<string[]>;
   /**
    * Adds the users, and then opens the keys. This is one call, because the first user makes the cluster require a
-   * login, also from the caller. Returns the names of the users that were added.
+   * login, also from the caller. Returns the names of the users that were added since `usersBefore`, so a repeated
+   * request gets the same answer.
    */
   finish(finish: Finish): Promise<string[]>;
 }

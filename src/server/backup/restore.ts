@@ -55,6 +55,8 @@ export interface Plan {
   readonly transfers: readonly Transfer[];
   readonly code: boolean;
   readonly users: boolean;
+  /** The names of the cluster's users before the restore. */
+  readonly usersBefore?: string[];
   /** Whether the destinations may already contain keys. */
   readonly merges: boolean;
   /** Equal for the repetitions of a command. The cluster keeps it while the restore is unfinished. */
@@ -583,10 +585,11 @@ export class Restore {
 
   /** The cluster forgets a restore when its keys open, so one request has all that is left (BK26). */
   async #finish(): Promise<string[]> {
-    const { manifest, users, leastToken: below = 0 } = this.#plan;
+    const { manifest, users, usersBefore, leastToken: below = 0 } = this.#plan;
     const alarms = await this.#setAlarms();
     const finish = {
       users: users ? manifest.users : [],
+      ...(usersBefore && { usersBefore }),
       keys: this.#ownKeys(),
       alarms,
       recalls: below > 0 ? [...this.#settled].map((keyspace) => ({ keyspace, below })) : [],

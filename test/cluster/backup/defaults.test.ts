@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
+import * as http from "../../../src/cli/shared/remote/http-request.ts";
 import { RECOVERY_LEAP } from "../../../src/core/replication/recovery-leap.ts";
 import { PIECE } from "../../../src/data/engine/work.ts";
 import { firstSerialOf } from "../../../src/data/types/directory/serials.ts";
@@ -168,6 +169,23 @@ test("a restore that has added only some of its users adds the others when it is
   const output = await cli("restore backups-resumed", "root");
   expect(output).toContain("users restored: ada");
   expect(output).not.toContain("left out");
+});
+
+test("a restore whose last reply is lost still names the users that it has added", async () => {
+  const [source, target] = await Promise.all([start(), start()]);
+  for (const { cli } of [source, target]) await cli("user add root --admin");
+  await source.cli("user add ada --admin", "root");
+  await source.cli("backup backups-unanswered", "root");
+  const { requestJson } = http;
+  let finishes = 0;
+  const spy = vi.spyOn(http, "requestJson").mockImplementation(async (...args) => {
+    const answer = await requestJson(...args);
+    if (args[1].endsWith("/restore/finish") && ++finishes === 1) throw new Error("socket hang up");
+    return answer;
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect(await target.cli("restore backups-unanswered", "root")).toMatch(/users restored: ada$/m);
+  expect(finishes).toBe(2);
 });
 
 test("a rollback of a keyspace forgets the idempotency keys of the writes that it undoes", async () => {

@@ -236,6 +236,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             transfers,
             code: isWhole,
             users: isWhole && flags.users,
+            ...(history.users && { usersBefore: history.users }),
             command,
             merges: !replace && flags.merge === true,
             replaces: replace === true,
@@ -293,9 +294,8 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
               isWhole && manifest.whole ? null : restored,
             );
           }
-          const { onlyUsers } = history;
           const leftOut = manifest.users.flatMap(({ name }) =>
-            onlyUsers?.includes(name) === false && !result.users.includes(name) ? name : [],
+            history.users?.includes(name) === false && !result.users.includes(name) ? name : [],
           );
           if (plan.users && leftOut.length > 0)
             result.notes.push(

@@ -152,7 +152,7 @@ export class Restores implements RestoreEndpoint {
     return {
       lastBackup: times.length === 0 ? null : Math.max(...times),
       floor: floorAboveKeyspace(catalog, name),
-      ...(mayHaveDeletedUsers(catalog) && { onlyUsers: catalog.users.map((user) => user.name) }),
+      users: catalog.users.map((user) => user.name),
     };
   }
 
@@ -420,12 +420,12 @@ export class Restores implements RestoreEndpoint {
     return notes.flat();
   }
 
-  async finish({ users, keys, alarms, recalls }: Finish): Promise<string[]> {
+  async finish({ users, usersBefore, keys, alarms, recalls }: Finish): Promise<string[]> {
     await currentKeyspaces(this.#node);
     const run = keys[0]?.owner?.id;
     const isRepeated = accessOf(this.#node).catalog.restored?.some((each) => each.run === run) === true;
     if (run !== undefined && !isRepeated) await this.#checkRunning({ token: RUN_TOKEN + run });
-    const added = await this.users(users);
+    const added = await this.users(users, usersBefore);
     if (users.length > 0) {
       // A node can hear of the opening ahead of its catalog, which has the users.
       await currentKeyspaces(this.#node);
@@ -437,7 +437,7 @@ export class Restores implements RestoreEndpoint {
     return added;
   }
 
-  async users(users: Users): Promise<string[]> {
+  async users(users: Users, before?: readonly string[]): Promise<string[]> {
     await currentKeyspaces(this.#node);
     const { catalog } = accessOf(this.#node);
     const restoredFrom = sha256(JSON.stringify(users));
@@ -451,7 +451,7 @@ export class Restores implements RestoreEndpoint {
     // An older backup may have deleted users even if this one adds none. This changes nothing but the record.
     if (missing.length === 0 && catalog.usersFrom === undefined)
       await this.#administer({ type: "user-set", name: users[0]!.name, restoredFrom });
-    return missing.map(({ name }) => name);
+    return users.flatMap(({ name }) => ((before?.includes(name) ?? known.has(name)) ? [] : name));
   }
 
   #keyspace(name: string): KeyspaceInfo {
