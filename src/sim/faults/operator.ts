@@ -1,7 +1,7 @@
 /** A simulated operator, who makes one request at a time and repeats it until its outcome is known. */
 import type { AdminRequest } from "../../api/admin.ts";
 import { firstCallOf } from "../../core/algorithms/first-call.ts";
-import type { Catalog } from "../../node/catalog/state.ts";
+import { type Catalog, EMPTY_CATALOG } from "../../node/catalog/state.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 
 const RETRY_MS = 200;
@@ -22,7 +22,7 @@ interface Task {
 export class Operator {
   readonly #cluster: SimulatedCluster;
   readonly #tasks: Task[] = [];
-  #newest: Catalog | null = null;
+  #newest = EMPTY_CATALOG;
   #turn = 0;
 
   constructor(cluster: SimulatedCluster) {
@@ -33,11 +33,11 @@ export class Operator {
     return this.#tasks.length === 0;
   }
 
-  /** The newest one that any node was seen with. */
+  /** The newest one that any node was seen with. It is empty if no node has been running at any look so far. */
   get catalog(): Catalog {
     for (const catalog of catalogsOf(this.#cluster))
-      if (catalog.version >= (this.#newest?.version ?? 0)) this.#newest = catalog;
-    return this.#newest!;
+      if (catalog.version >= this.#newest.version) this.#newest = catalog;
+    return this.#newest;
   }
 
   ask(request: AdminRequest, done: Task["done"] = () => undefined): void {

@@ -1,8 +1,10 @@
 /** Every protocol while its replicas and the cluster's nodes come and go. */
 import { describe, expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
+import { ScalingFaults } from "../faults/scaling.ts";
 import type { Strike } from "../faults/schedule.ts";
 import type { SimulationOptions } from "../simulate.ts";
+import { Story } from "../stories.testkit.ts";
 import { check, judged, raftOptions } from "./seeded.testkit.ts";
 
 const PROTOCOLS: readonly Partial<SimulationOptions>[] = [
@@ -71,4 +73,11 @@ test("a quiesced Raft group, which has no lease, still reports that it has moved
   const schedule = [{ ...strike(2500, "set-replicas", 2), target: 0.8 }];
   const cluster = { raft: { maxActiveGroups: 0 } };
   check(raftOptions(1, { mix: "calm", schedule, cluster, duration: 3000, clients: 1 }));
+});
+
+test("no machine is removed or loses its disk before the operator has seen a catalog", () => {
+  const { cluster } = new Story();
+  const faults = new ScalingFaults(cluster, { keyspace: "default", isHealthy: () => false, onLoss() {} });
+  for (const host of cluster.hosts) host.crash("process");
+  expect([faults.drain(cluster.hosts[0]!), faults.lose(0), faults.admitDiskLoss()]).not.toContain(true);
 });
