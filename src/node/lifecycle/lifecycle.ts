@@ -314,6 +314,7 @@ export class Lifecycle {
       ...this.#parts,
       counters: this.#report.counters,
       table: () => this.#state.table,
+      isCatalogCurrent: () => this.#state.catalogCurrent,
       isHealing: () => this.#state.identity.damaged !== undefined,
       onCatalog: (catalog) => this.#onCatalog(catalog),
       storageFailed: (error) => this.#faults.storageFailed(error, instance),

@@ -49,6 +49,8 @@ export interface RunningHost extends NodeParts, Findings {
   };
   /** The routing table of the newest locally known catalog. */
   table(): RoutingTable;
+  /** The catalog holds everything from before the start of this process. */
+  isCatalogCurrent(): boolean;
   /** The node is copying its data back after damage. */
   isHealing(): boolean;
   onCatalog(catalog: Catalog): void;

@@ -16,7 +16,7 @@ import type { Operation } from "../../data/engine/log/batch.ts";
 import type { Gone } from "../../core/gone.ts";
 import { floorOf } from "../catalog/floor.ts";
 import type { CatalogApplier } from "../replicas/catalog-applier.ts";
-import { type Catalog, committedVersion, DEFAULT_KEYSPACE, DEFAULT_LIMITS } from "../catalog/state.ts";
+import { type Catalog, committedVersion, DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { refuseUnsupported, requiredVersionOf } from "../catalog/upgrade.ts";
 import { Administration } from "../cluster/administration.ts";
 import { BackupProgress } from "../cluster/backup/progress.ts";
@@ -361,7 +361,10 @@ export class Running {
       leadership: () => this.replicas.ordered(SYSTEM_GROUP)?.machine ?? { term: 0, leader: null },
       wake: () => this.replicas.ordered(SYSTEM_GROUP)?.wake(),
       clusterVersion: () => table().clusterVersion,
-      maxValueBytes: () => (table().keyspace(DEFAULT_KEYSPACE)?.limits ?? DEFAULT_LIMITS).maxValueBytes,
+      maxValueBytes: () =>
+        this.#host.isCatalogCurrent()
+          ? (table().keyspace(DEFAULT_KEYSPACE)?.limits.maxValueBytes ?? null)
+          : null,
       isCutOff: () => this.isCutOff(),
       decides: leadsSystemGroup,
       isUp: (node) => transport.isUp(node),

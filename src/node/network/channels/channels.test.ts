@@ -1,6 +1,8 @@
 /** The limits of a node's channels, and its counts of subscribers. */
 import { describe, expect, test } from "vitest";
 import { nodeId } from "../../../core/ids.ts";
+import { Failure } from "../../../core/reply.ts";
+import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 import type { ChannelListener, NodeListeners } from "../../api.ts";
 import { channelsAlone } from "./alone.testkit.ts";
@@ -27,6 +29,39 @@ test("a node refuses more subscriptions than its limit, until some have ended", 
   ask(1);
   expect(refusals).toEqual(["overloaded", "overloaded", "overloaded", undefined]);
   channels.close();
+});
+
+describe("the limit on messages", () => {
+  const MIB = 2 ** 20;
+
+  /** Publishes at every step until a message is too large, and returns the kinds of outcomes. */
+  function outcomesOf(story: Story, { name }: SimulatedHost, messages: readonly Uint8Array[]): unknown[] {
+    const outcomes = new Set<unknown>();
+    const note = (outcome: unknown): void =>
+      void outcomes.add(outcome instanceof Failure ? outcome.code : "sent");
+    story.until("the limit", () => {
+      for (const message of messages) story.host(name).node?.channels.publish(bytes("a"), message, note);
+      return outcomes.has("too-large");
+    });
+    story.pass(1000);
+    return [...outcomes];
+  }
+
+  test("is 1 MiB even if values must be smaller", () => {
+    const story = new Story();
+    story.admin("n1", { type: "keyspace-alter", name: "default", limits: { maxValueBytes: 100 } });
+    const messages = [new Uint8Array(MIB), new Uint8Array(MIB + 1)];
+    expect(outcomesOf(story, story.host("n1"), messages)).toEqual(["too-large", "sent"]);
+  });
+
+  test.each(["joins", "restarts"])("holds at a node that %s, before it has the catalog", (how) => {
+    const story = new Story();
+    if (how === "restarts") story.host("n3").crash("process");
+    story.admin("n1", { type: "keyspace-alter", name: "default", limits: { maxValueBytes: 2 * MIB } });
+    const host = how === "joins" ? story.cluster.addHost() : story.host("n3");
+    host.start();
+    expect(outcomesOf(story, host, [new Uint8Array(2 * MIB + 1)])).toEqual(["unreachable", "too-large"]);
+  });
 });
 
 describe("subscriber counts", () => {

@@ -34,6 +34,9 @@ import { Subscriptions } from "./subscriptions.ts";
 export const SEQUENCE = 253;
 const CENSUS = 255;
 
+/** Messages are not stored, so a low limit on the values of `default` is no reason to refuse them. */
+const MIN_MESSAGE_LIMIT_BYTES = 1024 * 1024;
+
 const SWEEP_MS = 1000;
 /** A node that is cut off dismisses its subscribers after so many sweeps, when it also ceases to be ready. */
 const DISMISS_AFTER_SWEEPS = 6;
@@ -43,7 +46,7 @@ const CUT_OFF = failureReply(
   "unreachable",
   "This node is cut off from the others, and takes no subscribers.",
 );
-const NO_IDENTITY = failureReply("unreachable", "This node does not know yet who it is.");
+const STARTING = failureReply("unreachable", "This node is still starting.");
 
 export class Channels implements ChannelsApi {
   /** Null until the node has its identity. */
@@ -147,7 +150,8 @@ export class Channels implements ChannelsApi {
   refuseMessage(channel: Uint8Array, message: Uint8Array): Failure | null {
     const most = this.#usesGroups
       ? optionsOf(guaranteeOf(channel)).maxPayloadBytes - channel.length - 4
-      : (this.#process?.maxValueBytes() ?? Infinity);
+      : this.#limitFor(message);
+    if (most === null) return STARTING;
     if (message.length > most)
       return failureReply(
         "too-large",
@@ -156,6 +160,13 @@ export class Channels implements ChannelsApi {
     if (channel.length > MAX_CHANNEL_BYTES)
       return failureReply("too-large", `A channel's name has at most ${MAX_CHANNEL_BYTES} bytes.`);
     return refuseLongChannel(channel.length, this.#subscriptions.patternCount + this.#census.patternCount);
+  }
+
+  /** Null if the message's fate depends on a limit that this node has yet to learn. */
+  #limitFor({ length }: Uint8Array): number | null {
+    if (length <= MIN_MESSAGE_LIMIT_BYTES) return MIN_MESSAGE_LIMIT_BYTES;
+    const ofValues = this.#process?.maxValueBytes() ?? null;
+    return ofValues === null ? null : Math.max(ofValues, MIN_MESSAGE_LIMIT_BYTES);
   }
 
   publish(channel: Uint8Array, message: Uint8Array, done: (outcome: PublishOutcome) => void): void {
@@ -177,7 +188,7 @@ export class Channels implements ChannelsApi {
       this.countReceivers(channel, (count) => done(count, position));
     };
     const refusal = this.#context.refusal?.() ?? this.refuseMessage(channel, message);
-    if (refusal !== null || this.sequence === null) settle(refusal ?? NO_IDENTITY);
+    if (refusal !== null || this.sequence === null) settle(refusal ?? STARTING);
     else if (this.#usesGroups) this.#groups!.publish(channel, message, settle);
     else this.sequence.submit([[channel, message]], null, settle);
   }
@@ -198,7 +209,7 @@ export class Channels implements ChannelsApi {
       return done(
         failureReply("overloaded", `This node has ${limit} subscriptions at most (maxSubscriptions).`),
       );
-    if (this.sequence === null) return done(NO_IDENTITY);
+    if (this.sequence === null) return done(STARTING);
     this.#sweeper ??= this.#context.clock.setTimer(SWEEP_MS, () => this.#sweep());
     const joined = (failure: Failure | null): void => {
       if (failure !== null || !this.#hasDismissed) done(failure);

@@ -33,8 +33,8 @@ export interface ChannelsProcess {
   /** Ends the quiescence of the system group. */
   wake(): void;
   clusterVersion(): number;
-  /** The most that a value of the default keyspace may have. */
-  maxValueBytes(): number;
+  /** The most that a value of the default keyspace may have. Null while the node's catalog is from before its start. */
+  maxValueBytes(): number | null;
   /** Whether this node reaches no majority of them. */
   isCutOff(): boolean;
   /** To be sent this turn; may be lost. False: it surely is. */
