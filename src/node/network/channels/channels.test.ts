@@ -34,24 +34,17 @@ test("a node refuses more subscriptions than its limit, until some have ended", 
 describe("the limit on messages", () => {
   const MIB = 2 ** 20;
 
-  /** Publishes at every step until a message is too large, and returns the kinds of outcomes. */
-  function outcomesOf(story: Story, { name }: SimulatedHost, messages: readonly Uint8Array[]): unknown[] {
-    const outcomes = new Set<unknown>();
-    const note = (outcome: unknown): void =>
-      void outcomes.add(outcome instanceof Failure ? outcome.code : "sent");
-    story.until("the limit", () => {
-      for (const message of messages) story.host(name).node?.channels.publish(bytes("a"), message, note);
-      return outcomes.has("too-large");
-    });
-    story.pass(1000);
-    return [...outcomes];
+  /** The code of the refusal, which comes at once. Null if the node takes the message. */
+  function refusalAt({ node }: SimulatedHost, length: number): unknown {
+    let outcome: unknown = null;
+    node!.channels.publish(bytes("a"), new Uint8Array(length), (it) => (outcome = it));
+    return outcome instanceof Failure ? outcome.code : null;
   }
 
   test("is 1 MiB even if values must be smaller", () => {
     const story = new Story();
     story.admin("n1", { type: "keyspace-alter", name: "default", limits: { maxValueBytes: 100 } });
-    const messages = [new Uint8Array(MIB), new Uint8Array(MIB + 1)];
-    expect(outcomesOf(story, story.host("n1"), messages)).toEqual(["too-large", "sent"]);
+    expect([MIB, MIB + 1].map((length) => refusalAt(story.host("n1"), length))).toEqual([null, "too-large"]);
   });
 
   test.each(["joins", "restarts"])("holds at a node that %s, before it has the catalog", (how) => {
@@ -60,7 +53,10 @@ describe("the limit on messages", () => {
     story.admin("n1", { type: "keyspace-alter", name: "default", limits: { maxValueBytes: 2 * MIB } });
     const host = how === "joins" ? story.cluster.addHost() : story.host("n3");
     host.start();
-    expect(outcomesOf(story, host, [new Uint8Array(2 * MIB + 1)])).toEqual(["unreachable", "too-large"]);
+    story.until("its channels", () => (host.node?.channels.sequence ?? null) !== null);
+    expect(refusalAt(host, 2 * MIB + 1)).toBe("unreachable");
+    story.until("its start", () => host.node!.ready);
+    expect([2 * MIB, 2 * MIB + 1].map((length) => refusalAt(host, length))).toEqual([null, "too-large"]);
   });
 });
 
