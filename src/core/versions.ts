@@ -202,4 +202,6 @@ export const SINCE = {
   valueSlots: 13,
   /** A new small hash keeps its fields in its header. */
   packedHashes: 13,
+  /** `.bucket` and `.implicit`, by which busy servers own objects that have no entry in the directory. */
+  buckets: 13,
 } as const;

@@ -7,6 +7,7 @@
  *      └─ recalled before it began: its state passes on untouched ──┘
  * ```
  *
+ * An implicit holding that has a state to hand over is `registering` before it is over, since only an entry carries one.
  * `queued` waits for the key's previous holding on this server to end, `finishing` for running requests. Once
  * a holding has a reason to end, it ends within the handover time, whatever the handlers do.
  */
@@ -27,10 +28,12 @@ export type ReleaseReason = "moved" | "drained" | "forgotten" | "lost" | "closed
 export interface Holding extends Linked<Holding> {
   readonly key: string;
   readonly token: number;
+  /** The token of its entry in the directory. Below 0 while it is implicit, and has none. */
+  entry: number;
   readonly owners: number;
   readonly lease: ServerLease;
   readonly since: Millis;
-  phase: "queued" | "acquiring" | "held" | "finishing" | "releasing" | "over";
+  phase: "queued" | "acquiring" | "held" | "finishing" | "releasing" | "registering" | "over";
   /** The state as handed over, until the service has acquired it. */
   state: Uint8Array | undefined;
   reason: ReleaseReason | null;
@@ -63,11 +66,12 @@ export class Holdings {
   readonly #onOver: () => void;
   /** The oldest holding of each key. */
   readonly #byKey = new Map<string, Holding>();
-  /** The holdings that are not ending, by token. */
+  /** The holdings that are not ending, by `entry`. */
   readonly staying = new Map<number, Holding>();
   /** The same, in the order of their `usedAt`. */
   readonly byUse = new LinkedList<Holding>();
   readonly ending = new Set<Holding>();
+  #lastImplicit = 0;
 
   constructor(clock: ClientRuntime["clock"], handover: Millis, service: Service, onOver: () => void) {
     this.#clock = clock;
@@ -80,11 +84,28 @@ export class Holdings {
     return this.#byKey.get(key);
   }
 
-  add(lease: ServerLease, { key, token, owners, state }: Order): void {
+  add(lease: ServerLease, order: Order): void {
+    this.#add(lease, order, order.token);
+  }
+
+  addImplicit(lease: ServerLease, key: string, token: number): void {
+    this.#add(lease, { key, token, owners: 1, state: null }, --this.#lastImplicit);
+  }
+
+  /** An implicit holding has got its entry. It goes on as it is, even if it is ending (BU3). */
+  register(holding: Holding, entry: number): void {
+    holding.lease.bucket.delete(holding.key);
+    if (this.staying.delete(holding.entry)) this.staying.set(entry, holding);
+    holding.entry = entry;
+    if (holding.phase === "registering") this.#finish(holding, holding.state);
+  }
+
+  #add(lease: ServerLease, { key, token, owners, state }: Omit<Order, "action">, entry: number): void {
     const now = this.#clock.now();
     const holding: Holding = {
       key,
       token,
+      entry,
       owners,
       lease,
       since: now,
@@ -101,7 +122,8 @@ export class Holdings {
       next: null,
       attachment: undefined,
     };
-    this.staying.set(token, holding);
+    if (entry < 0) lease.bucket.add(key, holding);
+    this.staying.set(entry, holding);
     this.byUse.add(holding);
     const previous = this.#byKey.get(key);
     if (previous === undefined) this.#acquire(holding);
@@ -129,7 +151,7 @@ export class Holdings {
    */
   end(holding: Holding, reason: ReleaseReason): void {
     if (!this.byUse.delete(holding)) return;
-    this.staying.delete(holding.token);
+    this.staying.delete(holding.entry);
     holding.reason = reason;
     this.ending.add(holding);
     if (holding.phase === "queued") return this.#finish(holding, holding.state);
@@ -148,6 +170,7 @@ export class Holdings {
       holding.reason = reason;
       this.#stop(holding);
       this.end(holding, reason);
+      if (holding.phase === "registering") this.#finish(holding, undefined);
       this.#releaseIfQuiet(holding);
     }
   }
@@ -205,7 +228,13 @@ export class Holdings {
 
   #finish(holding: Holding, state: Uint8Array | undefined, failed = false): void {
     if (holding.phase === "over") return;
-    const { key, token, lease, successor } = holding;
+    const { key, entry: token, lease, successor } = holding;
+    const isImplicit = token < 0;
+    if (isImplicit && state !== undefined && holding.phase === "releasing" && lease.isHeld()) {
+      holding.phase = "registering";
+      holding.state = state;
+      return lease.register(key);
+    }
     holding.phase = "over";
     holding.timer?.cancel();
     this.staying.delete(token);
@@ -213,8 +242,10 @@ export class Holdings {
     this.ending.delete(holding);
     this.#stop(holding);
     if (this.#byKey.get(key) === holding) this.#byKey.delete(key);
-    if (!lease.isHeld()) this.#service.onSettled(key);
-    if (holding.reason === "forgotten") lease.release(key, { token, forget: true });
+    if (isImplicit) lease.bucket.delete(key);
+    if (!lease.isHeld() || isImplicit) this.#service.onSettled(key);
+    if (isImplicit) lease.tendBucket();
+    else if (holding.reason === "forgotten") lease.release(key, { token, forget: true });
     else lease.release(key, { token, state, failed }, holding.reason === "moved" && holding.owners === 1);
     if (successor?.lease.isHeld() === true && successor.phase === "queued") this.#acquire(successor);
     this.#onOver();

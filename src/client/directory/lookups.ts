@@ -15,6 +15,8 @@ const MAX_BATCHES_IN_FLIGHT = 2;
 
 export interface Found {
   readonly owners: readonly Owner[];
+  /** Without owners: the server that may own the key all the same. */
+  readonly holder?: string | undefined;
   /** The directory's version when these owners were read. */
   readonly version: number;
 }
@@ -89,9 +91,9 @@ export class Lookups {
   async #resolve(batch: Map<string, Asked>, how: "owners" | "lookup"): Promise<void> {
     const call = how === "lookup" ? directoryCalls.lookup : directoryCalls.owners;
     const { version, keys } = await this.#remote.ask(call([...batch.keys()]));
-    for (const { key, owners } of keys) {
+    for (const { key, owners, holder } of keys) {
       if (owners.length === 0 && this.#assigns) continue;
-      batch.get(key)!.resolve({ owners, version });
+      batch.get(key)!.resolve({ owners, holder, version });
       batch.delete(key);
     }
   }

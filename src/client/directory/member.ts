@@ -207,11 +207,19 @@ export class Member {
         this.#review(period);
         return { load: this.#terms.load?.(period.rate), hot: period.hot, drain: this.#wantsToLeave };
       },
-      onOrders: ({ status, orders }, obeyed) => {
+      onOrders: ({ status, orders, bucket }, obeyed) => {
+        // Before the orders, which may give these keys entries that the restore has not seen (BU6).
+        if (bucket?.phase === "dropping")
+          for (const holding of lease.bucket.implicit.values()) this.holdings.end(holding, "forgotten");
         this.#standing = status;
         this.#orders = [...orders];
         this.#obeyed = obeyed;
         this.#advance();
+      },
+      onImplicit: (key, token) => {
+        if (!lease.isHeld() || this.holdings.find(key) !== undefined) return false;
+        this.holdings.addImplicit(lease, key, token);
+        return true;
       },
       onReleased: (keys) => {
         for (const key of keys) this.#listener.onSettled(key);
@@ -262,10 +270,12 @@ export class Member {
 
   #obey(lease: ServerLease, order: Order): void {
     const { action, key, token, state } = order;
+    const implicit = lease.bucket.implicit.get(key);
     if (action === "release") {
       const holding = this.holdings.staying.get(token);
       if (holding !== undefined) this.holdings.end(holding, "moved");
-    } else if (this.#standing === "up") this.holdings.add(lease, order);
+    } else if (implicit !== undefined) this.holdings.register(implicit, token);
+    else if (this.#standing === "up") this.holdings.add(lease, order);
     else lease.release(key, { token, state: state ?? undefined });
   }
 
@@ -274,7 +284,11 @@ export class Member {
     const { idle, hotKeys } = this.#terms;
     if (idle !== undefined) {
       const now = this.#remote.driver.clock.now();
-      for (const holding of used) this.holdings.touch(holding, now);
+      for (const holding of used) {
+        this.holdings.touch(holding, now);
+        // A key that stays in use is worth an entry, by which a rebalancing can move it.
+        if (holding.entry < 0 && holding.since < began) holding.lease.register(holding.key);
+      }
       this.holdings.forgetIdle(idle, now);
     }
     if (hotKeys === undefined) return;
@@ -304,11 +318,13 @@ export class Member {
     const { lease } = this;
     if (lease !== null) {
       this.#handBack();
+      lease.tendBucket();
       // Leaving would lose the states that it is confirming.
       const isDrained =
         this.#standing !== "up" &&
         staying.size + ending.size + lease.releasing + lease.keeping + this.#former.size === 0 &&
-        !lease.confirming;
+        !lease.confirming &&
+        !lease.bucket.isHeld;
       this.#setStatus(isDrained && this.#standing === "draining" ? "drained" : this.#standing);
       if (isDrained && (this.#wantsToLeave || this.#standing === "replaced")) this.close();
     }

@@ -5,12 +5,14 @@
 import type { DirectoryCall, Release, Renewal } from "../../api/types/directory/calls.ts";
 import * as directoryCalls from "../../api/types/directory/calls.ts";
 import { BATCH, BATCH_BYTES, MAX_BACKLOG } from "../../api/types/directory/limits.ts";
-import type { Acquired, Lease, Order, Orders } from "../../api/types/directory/replies.ts";
+import type { Acquired, Implicit, Lease, Order, Orders } from "../../api/types/directory/replies.ts";
 import { renewalPeriod } from "../../api/types/lock/limits.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { isTransient } from "../watch/waiting.ts";
+import { Bucket } from "./bucket.ts";
+import type { Holding } from "./holdings.ts";
 import { PACE_MS, Poller } from "./poller.ts";
 import { type Remote, type Result, RETRY_MS } from "./remote.ts";
 
@@ -28,6 +30,8 @@ export interface LeaseTimes {
    * server still counts `ttl`, but confirms the lease by reads while it has nothing to report.
    */
   readonly watchedTtl?: () => Millis;
+  /** While it asks for more keys a second, it takes them without entries. Default: never. */
+  readonly implicitAbove?: number;
 }
 
 /** A watched lease outlasts a breakpoint, and no write relies on it. Any other runs out meanwhile. */
@@ -39,6 +43,8 @@ const PAUSE_PER_ORDER_MS = 1;
 
 /** Their orders leave room for others in the reply. */
 const MAX_ASKED_AT_ONCE = BATCH / 2;
+/** With the implicit keys that are to get an entry. */
+const MAX_ASSIGNED_AT_ONCE = (3 * BATCH) / 4;
 
 interface Asked {
   readonly key: string;
@@ -53,6 +59,8 @@ interface Listener {
   heartbeat(): Heartbeat;
   /** No further orders are fetched until `obeyed` is called. */
   onOrders(orders: Orders, obeyed: () => void): void;
+  /** The server may own this key without an entry. False if it does not take it. */
+  onImplicit(key: string, token: number): boolean;
   /** The directory has these releases, and more may follow. */
   onReleased(keys: readonly string[]): void;
   onLost(reason: KvorumError): void;
@@ -63,6 +71,7 @@ export class ServerLease {
   readonly id: number;
   /** True while the receipt of orders is being confirmed, before the listener gets them. */
   confirming = false;
+  readonly bucket: Bucket<Holding>;
   readonly #remote: Remote;
   readonly #times: LeaseTimes;
   readonly #listener: Listener;
@@ -89,6 +98,7 @@ export class ServerLease {
     this.#remote = remote;
     this.#times = times;
     this.#listener = listener;
+    this.bucket = new Bucket(remote.driver.clock, times.implicitAbove ?? Infinity);
     this.#poller = new Poller(remote, (again) => this.#poll(again));
   }
 
@@ -127,7 +137,18 @@ export class ServerLease {
 
   askFor(key: string, done: Asked["done"]): void {
     this.#asked.push({ key, done });
+    this.bucket.onAsked();
     this.#poller.pollNow();
+  }
+
+  /** Has an entry made for a key, if it is implicit. */
+  register(key: string): void {
+    if (this.bucket.want(key)) this.#poller.pollNow();
+  }
+
+  /** Called when the bucket may have something to ask of the directory. */
+  tendBucket(): void {
+    if (this.bucket.isHeld && this.bucket.nextStep !== null) this.#poller.pollNow();
   }
 
   renew(heartbeat: Heartbeat, then?: (sentAt: Millis) => void): void {
@@ -215,6 +236,7 @@ export class ServerLease {
   #beatAfter(last: Millis): void {
     this.#at(last + renewalPeriod(this.#times.ttl - this.#times.margin), () => {
       const heartbeat = this.#listener.heartbeat();
+      this.tendBucket();
       if (this.#now() >= this.#needsNoRenewalUntil || this.#unconfirmed > 0 || heartbeat.drain === true)
         return this.renew(heartbeat, (sentAt) => this.#beatAfter(sentAt));
       this.#sendWhileHeld(
@@ -229,9 +251,51 @@ export class ServerLease {
     });
   }
 
+  /** Only one of these requests is under way, so an implicit key is taken before any later order for it (BU3). */
   #poll(again: (after: Millis) => void): void {
-    if (this.#asked.length > 0) return this.#acquire(again);
-    this.#readOrders(again);
+    const step = this.bucket.nextStep;
+    if (step === "open") this.#switchBucket(undefined, again);
+    else if (step === "close") this.#switchBucket(this.bucket.close(), again);
+    else if (step === "register") this.#acquire(true, again);
+    else if (this.#asked.length === 0) this.#readOrders(again);
+    else if (this.bucket.takesKeys) this.#takeImplicitly(again);
+    else this.#acquire(false, again);
+  }
+
+  /** After a failure, those who have asked look their keys up, which tells them its cause. */
+  #request<R>(call: DirectoryCall<R>, again: (after: Millis) => void, then: (value: R) => void): void {
+    const onResult = (result: Result<R>): void => {
+      if (!this.isHeld()) return;
+      if (result.ok) return then(result.value);
+      this.bucket.pause();
+      for (const { done } of this.#asked.splice(0)) done();
+      this.#readOrders(again);
+    };
+    this.#remote.send(call, onResult, this.#renewalTimeout);
+  }
+
+  /** Opens the bucket, or closes the one with this token. */
+  #switchBucket(token: number | undefined, again: (after: Millis) => void): void {
+    this.#request(directoryCalls.bucket(this.id, this.#cursor, token), again, (reply) => {
+      if (token === undefined && reply.bucket === undefined) this.bucket.pause();
+      this.#onOrders(reply, (after) => again(this.#asked.length > 0 ? 0 : after));
+    });
+  }
+
+  #takeImplicitly(again: (after: Millis) => void): void {
+    const keys = this.#asked.slice(0, MAX_ASKED_AT_ONCE).map(({ key }) => key);
+    this.#request(directoryCalls.implicit(this.id, this.#cursor, keys), again, (reply: Implicit) =>
+      this.#onOrders(reply, (after) => {
+        const { bucket, granted, token, isTakingOver } = reply;
+        // Otherwise they are asked for again, with entries.
+        if (bucket?.phase === "open")
+          for (const [at, { key, done }] of this.#asked.splice(0, keys.length).entries()) {
+            const isTaken = granted[at]! && this.#listener.onImplicit(key, token);
+            done(isTaken && !isTakingOver ? token : undefined);
+          }
+        again(this.#asked.length > 0 ? 0 : after);
+      }),
+    );
   }
 
   #readOrders(again: (after: Millis) => void): void {
@@ -239,29 +303,26 @@ export class ServerLease {
     this.#sendWhileHeld(call, this.#remote.timeout, (reply) => this.#onOrders(reply, again));
   }
 
-  /** After a failure, those who have asked look their keys up, which tells them its cause. */
-  #acquire(again: (after: Millis) => void): void {
+  #acquire(registers: boolean, again: (after: Millis) => void): void {
     const keys = this.#asked.slice(0, MAX_ASKED_AT_ONCE).map(({ key }) => key);
-    const onResult = (result: Result<Acquired>): void => {
-      if (!this.isHeld()) return;
-      if (!result.ok) {
-        for (const { done } of this.#asked.splice(0)) done();
-        return this.#readOrders(again);
-      }
-      const { orders, assignedAfter } = result.value;
+    const all = registers ? [...keys, ...this.bucket.toRegister(MAX_ASSIGNED_AT_ONCE - keys.length)] : keys;
+    this.#request(directoryCalls.acquire(this.id, this.#cursor, all), again, (reply: Acquired) => {
+      const { orders, assignedAfter, hasBuckets = false } = reply;
+      this.bucket.isSupported = hasBuckets;
       const tokens = new Map<string, number>();
       for (const { key, token } of orders) if (token > assignedAfter) tokens.set(key, token);
       this.#unconfirmed = 0;
-      this.#onOrders(result.value, (after) => {
+      this.#onOrders(reply, (after) => {
         for (const { key, done } of this.#asked.splice(0, keys.length)) done(tokens.get(key));
         again(this.#asked.length > 0 ? 0 : after);
       });
-    };
-    this.#remote.send(directoryCalls.acquire(this.id, this.#cursor, keys), onResult, this.#renewalTimeout);
+    });
   }
 
   #onOrders(reply: Orders, again: (after: Millis) => void): void {
     const { cursor, orders, dueIn } = reply;
+    if (!this.bucket.onStatus(reply.bucket))
+      return this.#lose(new KvorumError("fenced", "The directory no longer has this server's bucket."));
     this.#cursor = cursor;
     this.#unconfirmed += orders.length;
     this.confirming = true;

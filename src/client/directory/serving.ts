@@ -180,6 +180,7 @@ export class Serving {
   pin(key: string): () => void {
     let holding = this.#member.holdings.find(key);
     if (holding !== undefined) holding.pins++;
+    holding?.lease.register(key);
     return () => {
       if (holding === undefined) return;
       holding.pins--;
@@ -227,6 +228,11 @@ export class Serving {
     const { lease, holdings, status } = this.#member;
     if (lease === null || status !== "up" || holdings.find(key) !== undefined) return undefined;
     return new Promise((resolve) => lease.askFor(key, resolve));
+  }
+
+  /** Whether it owns keys that it has never been asked for. @internal */
+  get holdsBucket(): boolean {
+    return this.#member.lease?.bucket.isHeld === true;
   }
 
   /** A drain goes on serving these keys, until a later call leaves them out. @internal */

@@ -43,7 +43,9 @@ export class KeyTraffic {
       rate: total / seconds,
       rateOf: (holding) => (counts.get(holding) ?? 0) / seconds,
       used: counts.keys(),
-      hot: busiest.slice(0, MAX_HOT_KEYS).map(([{ token }, count]) => [token, count / total]),
+      hot: busiest
+        .slice(0, MAX_HOT_KEYS)
+        .flatMap(([{ entry }, count]): HotKey[] => (entry < 0 ? [] : [[entry, count / total]])),
     };
   }
 }

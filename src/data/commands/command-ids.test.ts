@@ -75,7 +75,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   560: "directory.join directory.renew directory.orders directory.release directory.leave directory.lookup",
   566: "directory.owners directory.changes directory.report directory.move directory.share directory.drain",
   572: "directory.resume directory.rebalance directory.configure directory.info directory.keys .directories",
-  578: ".acquire .restore-tokens",
+  578: ".acquire .restore-tokens .bucket .implicit",
 
   // Ranges
   600: ".range-expect .range-freeze .range-release .range-adopt .range-flush .range-keys .range-elements",

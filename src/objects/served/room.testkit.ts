@@ -86,7 +86,7 @@ const keyspaces = {
   }),
 };
 
-interface Scene extends Simulation<typeof keyspaces> {
+export interface Scene extends Simulation<typeof keyspaces> {
   serve(options?: ObjectServerOptions<[]>): Promise<SimulatedProcess<ObjectServer>>;
 }
 

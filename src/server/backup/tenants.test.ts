@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { passing } from "../../client/cluster.testkit.ts";
 import { directories, served, servedContext, table } from "../../entries/client.ts";
+import { WITHOUT_ENTRIES } from "../../sim/workloads/objects/limits.ts";
 import { Restores } from "./cluster/restores.ts";
 import type { Selection } from "./endpoint.ts";
 import type { Restore } from "./restore.ts";
@@ -71,6 +72,23 @@ test("a tenant stands still through interrupted restores and a failover, and the
   expect(await read("acme/1", "acme/2", "other/1")).toEqual(["saved", "none", "later"]);
   expect(await wait(db.inboxes.get("acme/1").call.read())).toBe("planned");
   expect(await wait(db.inboxes.get("acme/2").call.read())).toBe("none");
+});
+
+test("a restore unloads the objects that have no entry in the directory", async () => {
+  const story = new Scene(1);
+  const wait = <T>(promise: Promise<T>): Promise<T> => passing(story.cluster, promise);
+  const keyspaces = { tickets: served(Ticket, { shards: 1 }) };
+  const { db } = await wait(story.open({ keyspaces, ensure: true, directories }));
+  const server = await wait(db.tickets.serve({ onError() {}, ...WITHOUT_ENTRIES }));
+  onTestFinished(() => void db.close());
+  await wait(db.tickets.get("acme/first").call.write("saved"));
+  await story.backUp("tickets");
+  await wait(db.tickets.get("acme/1").call.write("later"));
+  expect(await wait(db.directory("tickets:servers").owners("acme/1"))).toEqual([]);
+  await story.restore({ match, replaces: true });
+  await wait(story.sleep(500));
+  expect(server.objects()).not.toContain("acme/1");
+  expect(await wait(db.tickets.get("acme/1").call.read())).toBe("none");
 });
 
 test("closed objects delay neither the commits nor the loads that share their requests", async () => {

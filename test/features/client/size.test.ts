@@ -15,7 +15,7 @@ const { PAGES, clientSize } = (await import(
 
 test.each([
   ["registers and counters", 137_000],
-  ["everything", 819_000],
+  ["everything", 825_000],
 ])("the client of a web page with %s is small, and needs nothing of Node.js", async (page, budgetBytes) => {
   const { minified, imports } = await clientSize(PAGES[page]!);
   expect(imports).toEqual([]);

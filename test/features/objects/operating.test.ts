@@ -17,6 +17,7 @@ import {
 } from "../../../src/entries/client.ts";
 import { objectRoutes } from "../../../src/server/http/data/objects/routes.ts";
 import type { DataAnswers } from "../../../src/server/http/data/routes.ts";
+import { WITHOUT_ENTRIES } from "../../../src/sim/workloads/objects/limits.ts";
 import { TestCluster, until } from "../../cluster/cluster.testkit.ts";
 import { extent } from "../../extent.ts";
 
@@ -667,6 +668,28 @@ test("messages are found by their receiver, which names their senders, and are r
     expect.objectContaining({ name: "marked", exists: false }),
   );
   expect(await cli("object delete --match peers:* --wait 1s --yes")).toBe("deleted 2 objects\n");
+});
+
+test("the holder of a bucket is shown as the owner of objects without an entry, and a look wakes none", async () => {
+  const keyspaces = { crowd: served(Tally, { shards: 1 }) };
+  const db = await connect(cluster.url, { keyspaces, user: "root", password: PASSWORD, ensure: true });
+  onTestFinished(() => db.close());
+  const former = await db.crowd.serve(SERVER);
+  await db.crowd.get("asleep").call.add(1);
+  await former.drain();
+  const server = await db.crowd.serve({ ...SERVER, ...WITHOUT_ENTRIES });
+  const directory = db.directory("crowd:servers");
+  let name = "";
+  // A call that is slow, or is the server's first, makes an entry.
+  await until(async () => {
+    await db.crowd.get((name += "x")).call.add(1);
+    return (await directory.owners(name)).length === 0;
+  }, "an object without an entry");
+  const shown = async (object: string): Promise<unknown> =>
+    JSON.parse(await cli(`object show crowd:${object} --json`));
+  expect(await shown("asleep")).toMatchObject({ owner: server.name, recentCalls: [], ownerProblem: null });
+  expect(await shown(name)).toMatchObject({ owner: server.name, recentCalls: [{ sender: null }] });
+  expect(server.objects()).not.toContain("asleep");
 });
 
 test("objects are deleted by name with the role `write`, and by a pattern with `admin`, once confirmed", async () => {

@@ -8,6 +8,7 @@ import {
   type Changes,
   type DirectoryInfo,
   fromReply,
+  type Implicit,
   type Lease,
   type Orders,
   type Placement,
@@ -112,6 +113,17 @@ export const orders = (lease: number, cursor: number, wait?: number) =>
 /** Confirms the orders up to the cursor, gives an owner to each key that is not in the directory, and reads further orders. */
 export const acquire = (lease: number, cursor: number, keys: readonly string[]) =>
   directoryCall<Acquired>(".acquire", "repeatable", [lease, cursor, ...keys]);
+
+/** Opens the server's bucket, or closes the one with this token. */
+export const bucket = (lease: number, cursor: number, token?: number) =>
+  directoryCall<Orders>(
+    ".bucket",
+    "repeatable",
+    token === undefined ? [lease, cursor] : [lease, cursor, token],
+  );
+
+export const implicit = (lease: number, cursor: number, keys: readonly string[]) =>
+  directoryCall<Implicit>(".implicit", "read", [lease, cursor, ...keys]);
 
 export const release = (lease: number, releases: readonly Release[]) =>
   directoryCall<Released>("directory.release", "repeatable", [

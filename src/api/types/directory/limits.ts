@@ -20,6 +20,9 @@ export const MAX_HOT_KEYS = 16;
 /** A cache that falls further behind starts over. */
 export const KEPT_CHANGES = 16_384;
 
+/** A server may use what it has read of an object so long before the directory found that asleep (SPEC.md, BU5). */
+export const MAX_EARLY_READ_AGE_MS = 1000;
+
 export const MIN_DURATION_MS = 100;
 export const MAX_DURATION_MS = 86_400_000;
 export const DEFAULT_TTL_MS = 5000;

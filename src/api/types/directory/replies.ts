@@ -28,6 +28,8 @@ export interface Placement {
   readonly owners: readonly Owner[];
   /** An owner has been told to hand it over. */
   readonly moving: boolean;
+  /** For a served object without an entry: the server that holds its bucket, and so may have it loaded. */
+  readonly holder?: string | undefined;
 }
 
 export interface Placements {
@@ -79,17 +81,36 @@ export interface Order {
   readonly state: Uint8Array | null;
 }
 
+export interface BucketStatus {
+  /** A new number each time the bucket is opened. */
+  readonly token: number;
+  /** Unless it is open, its keys have to get entries (`closing`), or be given up (`dropping`). */
+  readonly phase: "open" | "closing" | "dropping";
+}
+
 export interface Orders {
   readonly cursor: number;
   readonly status: ServerStatus;
   readonly orders: readonly Order[];
   /** Milliseconds until a write may find that another server's lease has ended. */
   readonly dueIn: number;
+  /** Present while the server holds its bucket. */
+  readonly bucket?: BucketStatus;
 }
 
 export interface Acquired extends Orders {
   /** Orders with a higher token are for keys that had no owner until this command. */
   readonly assignedAfter: number;
+  readonly hasBuckets?: true;
+}
+
+export interface Implicit extends Orders {
+  /** For each key, whether the server may own it without an entry. */
+  readonly granted: readonly boolean[];
+  /** For those ownerships. No earlier one has a higher token, and every later entry does. */
+  readonly token: number;
+  /** The keys may have an owner that has only just stopped, or has lost its lease and is still at work. */
+  readonly isTakingOver: boolean;
 }
 
 export interface ServerInfo extends DirectoryServer {

@@ -1,6 +1,6 @@
 /** The commands of directories: docs/guides/directories.md. */
 import { BATCH, MAX_KEYS, MAX_OWNERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
-import { type Acquired, fromReply, toReply } from "../../../api/types/directory/replies.ts";
+import { type Acquired, fromReply, type Implicit, toReply } from "../../../api/types/directory/replies.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { SINCE } from "../../../core/versions.ts";
 import {
@@ -29,6 +29,7 @@ import {
   serial,
   text,
 } from "./arguments.ts";
+import { closeBucket, dropBuckets, isTakingOver, mayOwnImplicitly, openBucket } from "./buckets.ts";
 import { DirectoryState } from "./directory.ts";
 import { resume, successorOf } from "./outages.ts";
 import { assign, move, recall, release, share } from "./ownership.ts";
@@ -216,6 +217,12 @@ const ofServers: readonly CommandSpec[] = [
   }),
 ];
 
+const parseAsking = (words: ArgumentReader) => ({
+  lease: serial(words, "a lease"),
+  seen: serial(words, "a cursor"),
+  keys: batch(words, keyWord),
+});
+
 const acquire: CommandSpec = {
   ...write({
     id: 578,
@@ -224,24 +231,71 @@ const acquire: CommandSpec = {
     arity: -5,
     forClients: true,
     peerVersion: SINCE.waking,
-    parse: (words) => ({
-      lease: serial(words, "a lease"),
-      seen: serial(words, "a cursor"),
-      keys: batch(words, keyWord),
-    }),
+    parse: parseAsking,
     run(directory, { lease, seen, keys }): Acquired {
       const server = holderOf(directory, lease);
       confirm(directory, server, seen);
-      const assignedAfter = directory.root.serial;
+      const before = directory.root.serial;
       // The keys of an ended lease are left to a look-up, since their former owner may still be at work.
       for (const key of keys) if (directory.entries.find(key) === undefined) assign(directory, key);
-      return { ...ordersAfter(directory, server, seen), assignedAfter };
+      return {
+        ...ordersAfter(directory, server, seen),
+        assignedAfter: isTakingOver(directory, directory.now) ? directory.root.serial : before,
+        ...(directory.context.clusterVersion >= SINCE.buckets && { hasBuckets: true }),
+      };
     },
   }),
   doc: undefined,
 };
 
-/** `key floor [token ...]`. Each of these ownerships returns to its server under a new token. */
+/** `key lease cursor [token]`. Opens the server's bucket, or closes the one with this token. */
+const bucket: CommandSpec = {
+  ...write({
+    id: 580,
+    name: ".bucket",
+    summary: "Open or close a server's bucket, and get its orders",
+    arity: -4,
+    forClients: true,
+    frees: true,
+    peerVersion: SINCE.buckets,
+    parse: (words) => ({
+      lease: serial(words, "a lease"),
+      seen: serial(words, "a cursor"),
+      token: words.more ? serial(words, "a token") : undefined,
+    }),
+    run(directory, { lease, seen, token }) {
+      const server = holderOf(directory, lease);
+      if (token === undefined) openBucket(directory, server);
+      else closeBucket(directory, server, token);
+      return ordersAfter(directory, server, seen);
+    },
+  }),
+  doc: undefined,
+};
+
+const implicit: CommandSpec = {
+  ...read({
+    id: 581,
+    name: ".implicit",
+    summary: "Tell which keys a server may own without an entry, and get its orders",
+    arity: -5,
+    forClients: true,
+    peerVersion: SINCE.buckets,
+    parse: parseAsking,
+    run(directory, { lease, seen, keys }): Implicit {
+      const server = holderOf(directory, lease);
+      return {
+        ...ordersAfter(directory, server, seen),
+        granted: keys.map((key) => mayOwnImplicitly(directory, server, key)),
+        token: directory.root.serial,
+        isTakingOver: isTakingOver(directory, directory.context.clock),
+      };
+    },
+  }),
+  doc: undefined,
+};
+
+/** `key floor [token ...]`. Each of these ownerships returns to its server under a new token, and implicit ones end. */
 const restoreTokens: CommandSpec = {
   ...write({
     id: 579,
@@ -255,6 +309,7 @@ const restoreTokens: CommandSpec = {
     }),
     run(directory, { floor, tokens }) {
       if (directory.root.serial < firstSerialOf(floor)) directory.skipAhead();
+      dropBuckets(directory);
       for (const token of tokens) {
         const held = directory.ownerships.find(token);
         if (held !== undefined && held.recall === undefined && directory.leased(held.lease) !== undefined)
@@ -404,6 +459,8 @@ const ofOperators: readonly CommandSpec[] = [
 export const directoryCommands: readonly CommandSpec[] = [
   ...ofServers,
   acquire,
+  bucket,
+  implicit,
   restoreTokens,
   ...ofClients,
   ...ofOperators,

@@ -10,6 +10,7 @@ import { Failure } from "../../../core/reply.ts";
 import { shown } from "../../engine/arguments/argument-reader.ts";
 import { copyOf } from "../../engine/records/slab.ts";
 import { refuse } from "../../engine/refusal.ts";
+import { bucketHolder } from "./buckets.ts";
 import type { DirectoryState } from "./directory.ts";
 import { type Entry, type Ownership, PARKED, type Server } from "./records.ts";
 
@@ -121,7 +122,8 @@ export function vacate(directory: DirectoryState, ownership: Ownership): void {
 
 /** Afterwards the key has an owner whose lease runs, unless no server is up. */
 export function assign(directory: DirectoryState, key: string, to?: number): void {
-  if (directory.up().length === 0) return;
+  const holder = bucketHolder(directory, key);
+  if (holder === undefined && directory.up().length === 0) return;
   for (const ownership of directory.ownershipsOf(key))
     if (directory.leased(ownership.lease) === undefined) vacate(directory, ownership);
   if (directory.entries.find(key) !== undefined) return;
@@ -132,8 +134,10 @@ export function assign(directory: DirectoryState, key: string, to?: number): voi
     );
   root.keys++;
   root.totals.assigned++;
-  directory.entries.add(key, { tokens: [], owners: 1, failures: 0 });
-  fill(directory, key, { to });
+  const entry = directory.entries.add(key, { tokens: [], owners: 1, failures: 0 });
+  // The holder may own the key already, so only it can pass the key on (BU2).
+  if (holder === undefined) fill(directory, key, { to });
+  else grant(directory, key, entry, holder);
 }
 
 /** Orders the owner to release the key. */

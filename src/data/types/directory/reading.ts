@@ -15,6 +15,7 @@ import type {
 } from "../../../api/types/directory/replies.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
+import { bucketHolder } from "./buckets.ts";
 import type { DirectoryState } from "./directory.ts";
 import { stateOf } from "./ownership.ts";
 import { moving } from "./rebalance.ts";
@@ -30,6 +31,8 @@ export function placement(directory: DirectoryState, key: string): Placement {
     if (server === undefined) continue;
     owners.push({ name: server.name, url: server.url, zone: server.zone, lease, token, shared: count > 1 });
   }
+  const holder = ownerships.length === 0 ? bucketHolder(directory, key) : undefined;
+  if (holder !== undefined) return { key, owners, moving: false, holder: holder.name };
   return { key, owners, moving: ownerships.some(({ recall }) => recall !== undefined) };
 }
 
@@ -91,7 +94,8 @@ export function ordersAfter(directory: DirectoryState, server: Server, after: nu
     cursor = serial;
     break;
   }
-  return { cursor, status: server.status, orders, dueIn: dueIn(directory) };
+  const { status, bucket } = server;
+  return { cursor, status, orders, dueIn: dueIn(directory), ...(bucket && { bucket }) };
 }
 
 export function changesAfter(directory: DirectoryState, after: number): Changes {

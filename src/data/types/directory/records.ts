@@ -1,6 +1,7 @@
 /** How a directory is stored: SPEC.md, "Records". Texts are binary strings, times are log time. */
 import type { HotKey, Registration } from "../../../api/types/directory/calls.ts";
 import type { DirectorySettings, ServerStatus, Total } from "../../../api/types/directory/limits.ts";
+import type { BucketStatus } from "../../../api/types/directory/replies.ts";
 import { MissingRecord } from "../../engine/keys/damage.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
@@ -29,6 +30,10 @@ export interface Root {
   ended: number[];
   /** Ended leases that may be resumed (`outages.ts`), and until when. */
   dormant?: { readonly leases: readonly number[]; until: Millis };
+  /** The leases among which keys are divided into buckets. Absent while no server holds its bucket. */
+  buckets?: number[];
+  /** Until then, keys without an entry do not count as asleep, since a bucket has just ended. */
+  takeoverUntil?: Millis;
   /** Lower bound on the end of any lease or shunning. */
   due: Millis;
   keys: number;
@@ -60,6 +65,8 @@ export interface Server extends Registration {
   load: number;
   hot: readonly HotKey[];
   reports: readonly Report[];
+  /** Present while it may own keys without an entry. */
+  bucket?: { readonly token: number; phase: BucketStatus["phase"] };
   /** What becomes of its keys, once the lease has been ended. */
   ended?: "reassign" | "forget";
   /** The lease runs again after an outage, and may have lost keys that its server does not know of. */

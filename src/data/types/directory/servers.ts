@@ -8,6 +8,7 @@ import { Failure } from "../../../core/reply.ts";
 import { shown } from "../../engine/arguments/argument-reader.ts";
 import { present } from "../../engine/keys/damage.ts";
 import { refuse } from "../../engine/refusal.ts";
+import { reviewBuckets } from "./buckets.ts";
 import { type DirectoryState, NEVER } from "./directory.ts";
 import { dropState } from "./ownership.ts";
 import type { Server } from "./records.ts";
@@ -29,6 +30,7 @@ export function setStatus(directory: DirectoryState, server: Server, status: Ser
   server.status = status;
   server.latest = directory.nextSerial();
   directory.noteServers();
+  reviewBuckets(directory);
   if (status === "draining") keepSomeUp(directory);
 }
 
@@ -55,7 +57,7 @@ export function join(directory: DirectoryState, registration: Registration, lost
   root.leases.push(lease);
   root.due = Math.min(root.due, now + ttl);
   directory.noteServers();
-  return directory.servers.add(lease, {
+  const server = directory.servers.add(lease, {
     ...registration,
     lease,
     seed: rendezvousSeed(binaryBytes(name)),
@@ -70,6 +72,8 @@ export function join(directory: DirectoryState, registration: Registration, lost
     hot: [],
     reports: [],
   });
+  reviewBuckets(directory);
+  return server;
 }
 
 /** Since when the server has kept a key that it should have released. */
@@ -109,6 +113,7 @@ export function endLeases(directory: DirectoryState, servers: readonly Server[])
   root.leases = root.leases.filter((lease) => !leases.has(lease));
   root.ended.push(...leases);
   directory.noteServers();
+  reviewBuckets(directory);
   keepSomeUp(directory);
   // After an outage of all servers, the first one back must not inherit every key.
   for (const server of servers) server.ended = directory.up().length > 0 ? "reassign" : "forget";

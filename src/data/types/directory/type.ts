@@ -30,6 +30,7 @@ function shiftDirectory(
   const { root, servers, recalls, ownerships } = directory;
   root.due = shift(root.due);
   root.rebalancedAt = shift(root.rebalancedAt);
+  if (root.takeoverUntil !== undefined) root.takeoverUntil = shift(root.takeoverUntil);
   if (root.dormant !== undefined) root.dormant.until = NEVER;
   for (const lease of root.leases) {
     const server = servers.get(lease);

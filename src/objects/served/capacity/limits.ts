@@ -20,6 +20,8 @@ export interface Limits {
   readonly channels: number;
   /** A grant that is held for longer waits for something that has failed. */
   readonly stalledMs: Millis;
+  /** While more objects wake in a second, they get no entries in the directory (../SPEC.md, "Waking"). */
+  readonly entriesPerSecond: number;
 }
 
 export const DEFAULT_LIMITS: Limits = {
@@ -32,6 +34,7 @@ export const DEFAULT_LIMITS: Limits = {
   many: 1024,
   channels: 256,
   stalledMs: 1000,
+  entriesPerSecond: 200,
 };
 
 /** The key under which the simulator passes its limits to `serve()`. No entry of the package exports it. */

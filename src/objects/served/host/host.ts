@@ -10,6 +10,7 @@ import {
   writeAnswerWithPosition,
 } from "../../../api/objects/messages.ts";
 import { keyOfUser, SERVER_SUFFIX } from "../../../api/objects/served.ts";
+import { MAX_EARLY_READ_AGE_MS } from "../../../api/types/directory/limits.ts";
 import { userOf } from "../../../api/wire/relay-messages.ts";
 import { type Caller, MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
@@ -33,6 +34,7 @@ import { ReportThrottle } from "../../classes/telemetry/report-throttle.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
 import { UNOWNED } from "../caller/targets.ts";
 import { directoryOf } from "../caller/requests.ts";
+import { returned } from "../network/answers.ts";
 import { Liveness } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
@@ -149,6 +151,7 @@ export class ServerHost implements HostServices {
   readonly #readLately = new Set<string>();
   #unownedAgedAt: Millis = 0;
   readonly #terms: ServerTerms;
+  readonly #limits: Limits;
   readonly #network: PeerNetwork;
   readonly #admission: CallAdmission = new CallAdmission(this);
   readonly #liveness: Liveness;
@@ -197,7 +200,8 @@ export class ServerHost implements HostServices {
     this.methodTimeout = terms.methodTimeout;
     this.#terms = terms;
     this.commits = new Commits(caller, names.keyspace, this.dueIndex);
-    this.scheduler = new ServerScheduler(driver, terms[LIMITS] ?? DEFAULT_LIMITS);
+    this.#limits = terms[LIMITS] ?? DEFAULT_LIMITS;
+    this.scheduler = new ServerScheduler(driver, this.#limits);
     this.#dueSearches = (definition.has(ALARM) ? (["alarm", "wake"] as const) : (["wake"] as const)).map(
       (kind) => new DueSearch(this, kind, (error) => this.#reportOnce(error)),
     );
@@ -280,6 +284,7 @@ export class ServerHost implements HostServices {
           settleDelay: SETTLE_DELAY_MS,
           resumes: false,
           joinTimeout,
+          implicitAbove: this.#limits.entriesPerSecond,
           watchedTtl: () => this.#liveness.leaseMs,
         },
       );
@@ -476,6 +481,9 @@ export class ServerHost implements HostServices {
       else this.settle(task, AGAIN);
     } else if (live !== undefined) live.add(task);
     else if (this.isArriving(name)) this.#arriving.get(name)!.push(task);
+    // Operators cannot tell which objects of a bucket sleep, and their look must not wake one.
+    else if (task.kind === "call" && task.request.kind === "inspect" && this.serving.holdsBucket)
+      this.settle(task, returned("null"));
     else void this.#await(name, [task]);
   }
 
@@ -488,17 +496,20 @@ export class ServerHost implements HostServices {
     const [first] = tasks;
     try {
       const mayBeAsleep = first?.kind === "due" || (first?.kind === "call" && first.request.isGuess === true);
+      const { clock } = this.caller.driver;
+      const askedAt = clock.now();
       const asked = mayBeAsleep ? this.serving.askFor(name) : undefined;
       const earlyRead =
         asked !== undefined && this.scheduler.memory.admits(this.#arriving.size)
           ? readFirst(this, name)
           : null;
       const assigned = asked && (await asked);
+      const isRecent = clock.now() - askedAt < MAX_EARLY_READ_AGE_MS;
       await this.serving.handle(name, ({ token }) => {
         const live = this.renew(name, token);
         live.wasAsleep = token === assigned;
         // If the object has come from another owner, that one may have committed after the read.
-        live.earlyRead = live.wasAsleep ? earlyRead : null;
+        live.earlyRead = live.wasAsleep && isRecent ? earlyRead : null;
         for (const task of arrived()) this.#objects.get(name)!.add(task);
       });
     } catch (error) {

@@ -1,7 +1,9 @@
 /** How a call wakes an object (../SPEC.md, "Waking"). `test/correctness/costs` counts its steps. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClientDriver } from "../../../client/driver.ts";
-import { codeOf, events, play } from "../room.testkit.ts";
+import { directories, map } from "../../../entries/client.ts";
+import { WITHOUT_ENTRIES } from "../../../sim/workloads/objects/limits.ts";
+import { codeOf, events, play, type Scene } from "../room.testkit.ts";
 
 const NAMES = Array.from({ length: 20 }, (_, at) => `room ${at}`);
 
@@ -25,6 +27,60 @@ test(
       2, 2, 0, 0, 0,
     ]);
     expect(servers.flatMap(({ value }) => value!.objects())).toHaveLength(NAMES.length + 1);
+  }),
+);
+
+const CROWD = Array.from({ length: 600 }, (_, at) => `guest ${at}`);
+
+/** Calls each object once, 50 at a time. */
+async function rush({ db }: Scene): Promise<void> {
+  for (let at = 0; at < CROWD.length; at += 50)
+    await Promise.all(CROWD.slice(at, at + 50).map((name) => db.rooms.get(name).call.say("a")));
+}
+
+const directoryOf = async ({ connect }: Scene) => (await connect({ directories })).directory("rooms:servers");
+
+test(
+  "a busy server makes entries only for objects that stay in use, and for all again once it is calm",
+  play(async (scene) => {
+    const { db, serve, sleep, until } = scene;
+    const [server, directory] = [(await serve({ idle: 8000 })).value!, await directoryOf(scene)];
+    await rush(scene);
+    const { keys } = await directory.info();
+    expect([keys <= 250, server.objects().length]).toEqual([true, CROWD.length]);
+    for (let calls = 0; calls < 6; calls++, await sleep(1000))
+      await db.rooms.get(CROWD.at(-1)!).call.say("b");
+    expect((await directory.info()).keys).toBe(keys + 1);
+    await until("all objects sleep", () => server.objects().length === 0);
+    expect(await db.rooms.get(CROWD.at(-2)!).call.say("b")).toBe(2);
+    expect(await directory.info()).toMatchObject({ keys: 1, totals: { assigned: keys + 2 } });
+  }),
+);
+
+test(
+  "a join gives all objects entries where they are, so that a rebalancing can move them",
+  play(async (scene) => {
+    const [first, directory] = [(await scene.serve()).value!, await directoryOf(scene)];
+    await rush(scene);
+    await scene.serve();
+    await scene.until("all have entries", async () => (await directory.info()).keys === CROWD.length);
+    expect(first.objects()).toHaveLength(CROWD.length);
+    expect(await directory.rebalance()).toBeGreaterThan(0);
+  }),
+);
+
+test(
+  "an object without an entry is served although its hash has a higher token, as a copy from another cluster does",
+  play(async (scene) => {
+    const { db, connect, serve, until } = scene;
+    const server = (await serve({ idle: 100, ...WITHOUT_ENTRIES })).value!;
+    await db.rooms.get("copied").call.say("a");
+    await until("it sleeps", () => server.objects().length === 0);
+    const stored = (await connect({ keyspaces: { rooms: map<{ token: number }>() } })).rooms;
+    const claim = await stored.get("served/{copied}", "o");
+    await stored.set("served/{copied}", "o", { ...claim, token: 2 ** 50 });
+    expect(await db.rooms.get("copied").call.say("b")).toBe(2);
+    expect(await (await directoryOf(scene)).owners("copied")).toEqual([]);
   }),
 );
 

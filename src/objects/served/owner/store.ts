@@ -154,16 +154,20 @@ export class ObjectStore {
     deletionOf: (loaded: LoadedState) => CallTask | undefined,
     guarded: (load: () => Promise<LoadedState>) => Promise<LoadedState>,
   ): Promise<{ readonly loaded: LoadedState; readonly version: number; readonly isDeleted: boolean }> {
-    const { definition, dueIndex } = this.#backend;
+    const { definition, dueIndex, server } = this.#backend;
     const found = await first;
     if (found.closed !== null) throw found.closed;
     const usual = found.usual ?? (await this.#readUsual());
     const [version, stored] = usual.others === 0 ? [usual.version, usual.fields] : await this.#readAll(usual);
     const claim = storedClaim(stored);
     if (token === UNOWNED || (claim !== null && claim.token > token)) {
-      // If the directory confirms the lower token, the hash was copied from another cluster.
-      const { owners } = await this.#backend.owners.ask(this.#name);
-      if ((owners[0]?.token ?? UNOWNED) !== token) throw new NotMineError(this.#name, owners[0]);
+      // If the directory confirms the owner with the lower token, the hash was copied from another cluster.
+      const { owners, holder } = await this.#backend.owners.ask(this.#name);
+      const isElsewhere =
+        token === UNOWNED
+          ? owners.length > 0 || (holder ?? server) !== server
+          : (owners[0]?.name ?? holder) !== server;
+      if (isElsewhere) throw new NotMineError(this.#name, owners[0]);
     }
     if (claim !== null && claim.version > definition.version)
       throw new OutdatedError(claim.version, definition.version);

@@ -64,6 +64,8 @@ export class Directories {
 
   async #recall(directory: Uint8Array, isWanted: (key: string, token: number) => boolean): Promise<void> {
     const shard = shardOf(this.#keyspace, directory);
+    // Objects without an entry are not listed, so their servers unload them all.
+    await this.#renew(directory, 0, []);
     // All are listed first, since a recalled key returns at the end of the list.
     const batches: number[][] = [];
     for (let after: string[] | null = []; after !== null;) {

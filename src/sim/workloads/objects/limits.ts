@@ -2,6 +2,11 @@
 import { DEFAULT_LIMITS, LIMITS, type Limits } from "../../../objects/served/capacity/limits.ts";
 import { SimulatedRandom } from "../../simulated-random.ts";
 
+/** Options for `serve()`, with which a server takes every object without an entry, as a busy one does. */
+export const WITHOUT_ENTRIES: { readonly [LIMITS]: Limits } = {
+  [LIMITS]: { ...DEFAULT_LIMITS, entriesPerSecond: 0 },
+};
+
 /** Returns options for `serve()`. */
 export function drawLimits(seed: string | number, server: string): { readonly [LIMITS]: Limits } {
   const random = new SimulatedRandom(seed).fork(`limits of ${server}`);
@@ -17,6 +22,7 @@ export function drawLimits(seed: string | number, server: string): { readonly [L
     many: small(),
     channels: small(),
     stalledMs: random.integer(50, DEFAULT_LIMITS.stalledMs),
+    entriesPerSecond: random.integer(0, 1),
   };
   return { [LIMITS]: limits };
 }

@@ -15,6 +15,10 @@ export const placement = z.strictObject({
     z.strictObject({ ...ENDPOINT, token: serial.describe("The fencing token."), shared: z.boolean() }),
   ),
   moving: z.boolean().describe("An owner has been told to hand it over."),
+  holder: z
+    .string()
+    .optional()
+    .describe("For a served object without an entry: the busy server that owns it all the same."),
 });
 
 export const placements = z.strictObject({ version: serial, keys: z.array(placement) });

@@ -136,7 +136,7 @@ async function served(keys: Keys, name: string): Promise<Partial<Summary> | null
     waitingSince: stored?.waitingSince ?? null,
     migrated,
     upkeep,
-    owner: placed.keys[0]?.owners[0]?.name ?? null,
+    owner: placed.keys[0]?.owners[0]?.name ?? placed.keys[0]?.holder ?? null,
   };
 }
 

@@ -1,0 +1,90 @@
+/** Buckets, whose holders own keys that have no entry (SPEC.md, "Buckets"). */
+import { MAX_EARLY_READ_AGE_MS } from "../../../api/types/directory/limits.ts";
+import { invariant } from "../../../core/assert.ts";
+import { binaryBytes } from "../../../core/bytes.ts";
+import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
+import type { Millis } from "../../../core/replication/machine.ts";
+import type { DirectoryState } from "./directory.ts";
+import type { Server } from "./records.ts";
+
+/** A lease that has run out counts until a write ends it, since only that begins the takeover (BU5). */
+const dividers = ({ root, servers }: DirectoryState): Server[] =>
+  root.buckets?.map((lease) => servers.get(lease)) ?? [];
+
+const holders = (directory: DirectoryState): Server[] =>
+  dividers(directory).filter(({ bucket }) => bucket !== undefined);
+
+/** The only server that may own the key without an entry. */
+export function bucketHolder(directory: DirectoryState, key: string): Server | undefined {
+  if (directory.root.buckets === undefined) return undefined;
+  const winner = rendezvousWinner(dividers(directory), binaryBytes(key));
+  return winner?.bucket === undefined ? undefined : winner;
+}
+
+export const mayOwnImplicitly = (directory: DirectoryState, server: Server, key: string): boolean =>
+  server.bucket?.phase === "open" &&
+  bucketHolder(directory, key) === server &&
+  directory.entries.find(key) === undefined;
+
+/** Whether a key without an entry may have an owner that has only just stopped, or is still at work. */
+export const isTakingOver = ({ root }: DirectoryState, now: Millis): boolean =>
+  now < (root.takeoverUntil ?? 0);
+
+function takeOverFor({ root, now }: DirectoryState, duration: Millis): void {
+  root.takeoverUntil = Math.max(root.takeoverUntil ?? 0, now + duration);
+}
+
+const lacksBucket = (directory: DirectoryState): boolean =>
+  directory.up().some(({ lease }) => directory.root.buckets?.includes(lease) === false);
+
+/** Does nothing while other servers still hold buckets from before a join. */
+export function openBucket(directory: DirectoryState, server: Server): void {
+  if (server.status !== "up" || server.bucket !== undefined || lacksBucket(directory)) return;
+  directory.root.buckets ??= directory.up().map(({ lease }) => lease);
+  invariant(directory.root.buckets.includes(server.lease), "A server holds a bucket that does not exist.");
+  server.latest = directory.nextSerial();
+  server.bucket = { token: server.latest, phase: "open" };
+}
+
+/** A late copy of the request names an earlier token, and does nothing. */
+export function closeBucket(directory: DirectoryState, server: Server, token: number): void {
+  if (server.bucket?.token !== token) return;
+  // It may have given up keys that were in use a moment ago.
+  if (server.bucket.phase !== "open") takeOverFor(directory, 2 * MAX_EARLY_READ_AGE_MS);
+  delete server.bucket;
+  reviewBuckets(directory);
+}
+
+function order(directory: DirectoryState, holder: Server, phase: "closing" | "dropping"): void {
+  holder.bucket!.phase = phase;
+  holder.latest = directory.nextSerial();
+}
+
+/** Has all holders give up the keys that they own without an entry. */
+export function dropBuckets(directory: DirectoryState): void {
+  for (const holder of holders(directory)) order(directory, holder, "dropping");
+}
+
+/**
+ * After a change of the servers. Taking a server out only enlarges the buckets of the others. A new one would shrink
+ * them, so it waits until all are closed.
+ */
+export function reviewBuckets(directory: DirectoryState): void {
+  const { root } = directory;
+  if (root.buckets === undefined) return;
+  for (const holder of holders(directory)) {
+    if (root.leases.includes(holder.lease)) continue;
+    delete holder.bucket;
+    takeOverFor(directory, holder.handover);
+  }
+  root.buckets = dividers(directory)
+    .filter(
+      ({ lease, status, bucket }) => bucket !== undefined || (status === "up" && root.leases.includes(lease)),
+    )
+    .map(({ lease }) => lease);
+  const [remaining, hasNewServer] = [holders(directory), lacksBucket(directory)];
+  if (remaining.length === 0) delete root.buckets;
+  for (const holder of remaining)
+    if (holder.bucket!.phase === "open" && (hasNewServer || holder.status !== "up"))
+      order(directory, holder, "closing");
+}
