@@ -42,6 +42,7 @@ import { CHANNEL_SCENARIOS } from "./channel-scenarios.ts";
 import { OVERLAP, type Scenario, SCENARIOS } from "./cluster-scenarios.ts";
 import { runIdleOutage } from "./idle-outage.ts";
 import { COMPUTED_SCENARIOS } from "./computed-scenarios.ts";
+import { BUCKET_SCENARIOS } from "./bucket-scenarios.ts";
 import { OWNER_SCENARIOS } from "./owner-scenarios.ts";
 import { PAGE_SCENARIOS } from "./page-scenarios.ts";
 import { runPipelineOrder, runPipelines } from "./pipelines.ts";
@@ -120,7 +121,13 @@ type TwoLeadersName = keyof typeof TWO_LEADERS;
 
 const isTwoLeaders = (name: ScenarioName): name is TwoLeadersName => Object.hasOwn(TWO_LEADERS, name);
 
-const DIRECTED = { ...OWNER_SCENARIOS, ...PAGE_SCENARIOS, ...COMPUTED_SCENARIOS, ...CHANNEL_SCENARIOS };
+const DIRECTED = {
+  ...OWNER_SCENARIOS,
+  ...BUCKET_SCENARIOS,
+  ...PAGE_SCENARIOS,
+  ...COMPUTED_SCENARIOS,
+  ...CHANNEL_SCENARIOS,
+};
 
 const isDirected = (name: ScenarioName): name is keyof typeof DIRECTED => Object.hasOwn(DIRECTED, name);
 

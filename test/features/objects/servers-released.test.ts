@@ -7,6 +7,7 @@ import type { Database } from "../../../src/client/connect.ts";
 import type { ObjectServer, ServedKeyspace } from "../../../src/entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../src/entries/testing.ts";
 import { below, ON_PURPOSE, pick, sleep } from "../../../src/sim/workloads/objects/journal.ts";
+import { WITHOUT_ENTRIES } from "../../../src/sim/workloads/objects/limits.ts";
 import { hasRelease, RELEASE_IN_HISTORY, RELEASES } from "../../cluster/released.testkit.ts";
 import { extent, seeds } from "../../extent.ts";
 import { missing } from "../../requirements.ts";
@@ -192,7 +193,9 @@ class Servers {
 
   async #start(options: Options): Promise<void> {
     const terms = { idle: 300 + below(2_000), onError: (error: unknown) => this.#onError(error) };
-    const serve = (db: Db) => Promise.all([db.shops, db.books, db.offers].map((each) => each.serve(terms)));
+    // Servers of 1.4.0 ignore it.
+    const busy = this.#started % 4 === 3 ? terms : { ...terms, ...WITHOUT_ENTRIES };
+    const serve = (db: Db) => Promise.all([db.shops, db.books, db.offers].map((each) => each.serve(busy)));
     this.#up.push(this.#spawn(`server ${++this.#started}`, serve, options));
     await this.#up.at(-1)!.ready();
   }

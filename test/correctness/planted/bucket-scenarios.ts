@@ -1,0 +1,222 @@
+/**
+ * Directed scenarios of buckets (src/data/types/directory/SPEC.md). All servers take every object without an entry. The
+ * stored states would hide two owners, since only one of them can commit, so these watch the methods as they run.
+ */
+import { directories } from "../../../src/client/directory/directory.ts";
+import { ClientDriver } from "../../../src/client/driver.ts";
+import { KvorumError } from "../../../src/core/errors.ts";
+import { servedContext } from "../../../src/objects/served/context.ts";
+import { served } from "../../../src/objects/served/declare.ts";
+import type { ObjectServer } from "../../../src/objects/served/server.ts";
+import { simulateWith } from "../../../src/sim/simulate-application.ts";
+import type { SimulatedProcess, Simulation } from "../../../src/sim/testing/types.ts";
+import { below, pick, sleep } from "../../../src/sim/workloads/objects/journal.ts";
+import { WITHOUT_ENTRIES } from "../../../src/sim/workloads/objects/limits.ts";
+import { calmOptions, type Directed } from "./directed.ts";
+
+const OBJECTS = 40;
+const CHANGES = 14;
+
+/** What the methods have done, also in runs that never commit. */
+class Seen {
+  readonly problems: string[] = [];
+  /** The server of each run, by the id of its call or timer. */
+  readonly runs = new Map<number, string[]>();
+  readonly running = new Map<string, string>();
+  readonly timers: number[] = [];
+  implicitReads = 0;
+  /** Further delays of requests, by command. */
+  readonly delaysMs = new Map<string, number>();
+
+  report(problem: string): void {
+    this.problems.push(`violated: owners: ${problem}`);
+  }
+}
+
+function keyspacesOf(seen: Seen, server: string) {
+  class Worker {
+    /** A blank object is always claimed before it runs, which would hide some bugs. */
+    runs = 0;
+
+    async work(id: number, duration: number): Promise<void> {
+      const { name } = servedContext();
+      const other = seen.running.get(name);
+      if (other !== undefined) seen.report(`${name} runs at ${other} and at ${server}`);
+      seen.running.set(name, server);
+      seen.runs.set(id, [...(seen.runs.get(id) ?? []), server]);
+      this.runs++;
+      await sleep(duration);
+      seen.running.delete(name);
+    }
+    plan(id: number, after: number): void {
+      servedContext().timers.set(`${id}`, { after, method: "work", args: [id, 20] });
+    }
+  }
+  return { sim: served(Worker, { shards: 1 }) };
+}
+
+type Keyspaces = ReturnType<typeof keyspacesOf>;
+type Server = SimulatedProcess<ObjectServer>;
+
+interface Context extends Simulation<Keyspaces> {
+  readonly seen: Seen;
+  serve(
+    name: string,
+    options: { idle?: number; suspectAfter?: number; weight?: number; onError?(): void },
+  ): Promise<Server>;
+}
+
+/** Delays the directory's requests and replies, and delivers some requests that open or close a bucket again, late. */
+function disturbDirectory(seen: Seen): () => void {
+  const { submit } = ClientDriver.prototype;
+  ClientDriver.prototype.submit = function (call, done) {
+    const name = call.operation.kind === "command" ? call.operation.name : "";
+    if (![".acquire", ".bucket", ".implicit", ...seen.delaysMs.keys()].includes(name))
+      return submit.call(this, call, done);
+    if (name === ".implicit") seen.implicitReads++;
+    const later = (most: number, step: () => unknown): unknown => this.clock.setTimer(below(most), step);
+    this.clock.setTimer(below(20) + (seen.delaysMs.get(name) ?? 0), () =>
+      submit.call(this, call, (outcome) => void later(60, () => done(outcome))),
+    );
+    if (name === ".bucket")
+      later(4_000, () => submit.call(this, { ...call, deadline: this.clock.now() + 1_000 }, () => undefined));
+    return 0;
+  };
+  return () => (ClientDriver.prototype.submit = submit);
+}
+
+function directed(meaning: string, script: (context: Context) => Promise<void>): Directed {
+  const run = async (seed: number): Promise<readonly string[]> => {
+    const seen = new Seen();
+    const test = (simulation: Simulation<Keyspaces>): Promise<void> =>
+      script({
+        ...simulation,
+        seen,
+        async serve(name, options) {
+          const onError = (error: unknown): void => seen.report(`${name} reports ${String(error)}`);
+          const terms = { onError, weight: 1 + below(2), ...options, ...WITHOUT_ENTRIES };
+          const keyspaces = keyspacesOf(seen, name);
+          const server = simulation.spawn(name, (db) => db.sim.serve(terms), { keyspaces });
+          await server.ready();
+          return server;
+        },
+      });
+    const client = { keyspaces: keyspacesOf(seen, "the test"), directories };
+    const workload = { client, promises: { keepsOrder: false }, test };
+    const restore = disturbDirectory(seen);
+    const { problems } = await simulateWith<Keyspaces>(workload, { ...calmOptions(seed), nodes: 1 }).finally(
+      restore,
+    );
+    if (seen.implicitReads === 0) seen.report("no object was taken without an entry");
+    return [...seen.problems.slice(0, 3), ...problems];
+  };
+  return { meaning, run };
+}
+
+async function churn({ db, seen, serve, always, until }: Context): Promise<void> {
+  const directory = db.directory("sim:servers");
+  const options = () => ({ idle: 100 + below(1_500) });
+  const up = [await serve("first", options()), await serve("second", options())];
+  const all = [...up];
+  always("no object is loaded at two servers", () => {
+    const loaded = all.flatMap(({ value }) => value?.objects() ?? []);
+    return new Set(loaded).size === loaded.length;
+  });
+  const [calls, progress] = [[] as Promise<unknown>[], { ids: 0, changes: 0 }];
+  // The names change slowly, so that most objects are new or asleep.
+  const anyObject = (): string => `object ${Math.floor(progress.ids / 4) + below(OBJECTS)}`;
+
+  async function call(): Promise<void> {
+    for (; progress.changes < CHANGES; await sleep(below(50))) {
+      const [id, name] = [++progress.ids, anyObject()];
+      const { call: object } = db.sim.get(name, { timeout: 30_000 });
+      calls.push(id % 8 === 0 ? object.plan(id, below(4_000)) : object.work(id, below(below(800) + 1)));
+      if (below(12) === 0) calls.push(directory.move(name).catch(unlessAlone));
+    }
+  }
+  async function change(): Promise<void> {
+    for (; progress.changes < CHANGES; progress.changes++, await sleep(below(2_000))) {
+      const choice = below(4);
+      if (up.length === 1 || (choice < 2 && up.length < 4)) {
+        all.push(await serve(`server ${progress.changes}`, options()));
+        up.push(all.at(-1)!);
+      } else if (choice === 2) {
+        const { name } = pick(up).value!;
+        await directory.drain(name);
+        await sleep(below(500));
+        await directory.resume(name);
+        await directory.rebalance();
+      } else await up.splice(below(up.length), 1)[0]!.value!.drain();
+    }
+  }
+
+  await Promise.all([call(), change()]);
+  await Promise.all(calls);
+  await until("every timer has run", () => seen.runs.size === progress.ids);
+  for (const [id, servers] of seen.runs)
+    if (servers.length > 1) seen.report(`the call ${id} has run at ${servers.join(" and at ")}`);
+}
+
+function unlessAlone(error: unknown): void {
+  if (!(error instanceof KvorumError && error.code === "no-server")) throw error;
+}
+
+/** The former owner ends its method while the next one's runs. Only a claim keeps it from committing. */
+async function takeOver({ db, connect, seen, serve, spawn, until }: Context): Promise<void> {
+  const former = await serve("former", { suspectAfter: 250, idle: 100, onError() {} });
+  const names = Array.from({ length: 6 }, (_, at) => `object ${at}`);
+  for (const name of names) await db.sim.get(name).call.work(0, 0);
+  await until("the objects sleep", () => former.value!.objects().length === 0);
+  await sleep(500);
+  await db.sim.get("another").call.work(0, 0);
+  const caller = spawn("caller", (own) =>
+    Promise.all(names.map((name) => own.sim.get(name).call.work(1, 1_000))),
+  );
+  await until("the methods run", () => seen.running.size === names.length);
+  caller.kill();
+  former.pause();
+  seen.running.clear();
+  await serve("next", {});
+  const directory = db.directory("sim:servers");
+  await until("the lease has ended", async () => (await directory.info()).servers.length === 1);
+  // A caller that knew the former owner would look the objects up, and so have them claimed.
+  const { sim } = await connect();
+  const calls: Promise<void>[] = [];
+  // One after the other, since the server takes its first object with an entry.
+  for (const [at, name] of names.entries()) {
+    calls.push(sim.get(name, { timeout: 30_000 }).call.work(2 + at, 5_000));
+    await until("the method runs", () => seen.running.has(name));
+  }
+  former.restore();
+  await Promise.all(calls);
+  for (const [id, servers] of seen.runs)
+    if (id > 1 && servers.length > 1)
+      seen.report(`a server without a lease has made the call ${id} run again`);
+}
+
+/** The next owner reads the object before the former's last commit, and asks for it after the bucket has closed. */
+async function drainEarly({ db, connect, seen, serve, until }: Context): Promise<void> {
+  await serve("next", { weight: 0.001 });
+  const { sim } = await connect();
+  await sim.get("first").call.work(0, 0);
+  const former = (await serve("former", { weight: 1000 })).value!;
+  // Until that caller has forgotten the servers, and the bucket of its call is closed and taken over.
+  await sleep(5_000);
+  await db.sim.get("another").call.work(0, 0);
+  await db.sim.get("object").call.work(1, 0);
+  const last = db.sim.get("object").call.work(2, 100);
+  await until("the method runs", () => seen.running.has("object"));
+  // The former owner hears of its drain only after its commit, so the object leaves without an entry.
+  // All happens within 0.5 s, after which the caller would look the object up.
+  seen.delaysMs.set("directory.orders", 150).set(".acquire", 350).set(".implicit", 350);
+  const drained = db.directory("sim:servers").drain(former.name);
+  await sleep(20);
+  await Promise.all([drained, last, sim.get("object").call.work(3, 0)]);
+  if (seen.runs.get(3)!.length > 1) seen.report("a call has run on a state from before the last commit");
+}
+
+export const BUCKET_SCENARIOS = {
+  "bucket-is-drained": directed("a server drains while the next owner reads its object early", drainEarly),
+  "buckets-in-churn": directed("healthy servers join, drain and move objects that have no entries", churn),
+  "bucket-is-lost": directed("a server is paused in methods of objects that have no entries", takeOver),
+} as const;
