@@ -25,6 +25,7 @@ const REQUEST_KINDS = [
   "retry",
   "discard",
   "relist",
+  "owned",
 ] as const;
 
 export interface Request {

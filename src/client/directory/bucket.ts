@@ -2,7 +2,7 @@
  * A lease's side of its bucket (src/data/types/directory/SPEC.md, "Buckets"): the keys that it owns without an entry,
  * and what it has to ask of the directory next. `ServerLease` sends those requests, one at a time.
  */
-import type { BucketStatus } from "../../api/types/directory/replies.ts";
+import type { BucketStatus, Orders } from "../../api/types/directory/replies.ts";
 import { invariant } from "../../core/assert.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { ClientRuntime } from "../driver.ts";
@@ -14,7 +14,7 @@ const RETRY_MS = 1_000;
 /** Null: nothing but the ordinary requests. */
 type Step = "open" | "register" | "close" | null;
 
-export class Bucket<Holding> {
+export class Bucket<Holding extends { readonly token: number }> {
   /** The holdings without an entry, until they have one or are over. */
   readonly implicit = new Map<string, Holding>();
   /** Whether the cluster version has buckets. */
@@ -43,6 +43,10 @@ export class Bucket<Holding> {
     return this.#status !== undefined;
   }
 
+  get isDropping(): boolean {
+    return this.#status?.phase === "dropping";
+  }
+
   /** Whether new keys are to be taken without entries. */
   get takesKeys(): boolean {
     return this.#isOpen && this.#isBusy;
@@ -60,11 +64,21 @@ export class Bucket<Holding> {
     this.#asked++;
   }
 
-  /** False if the directory does not know the bucket that has the keys, as after a loss of its latest writes. */
-  onStatus(status: BucketStatus | undefined): boolean {
-    if (this.implicit.size > 0 && status?.token !== this.#status!.token) return false;
-    this.#status = status;
-    return true;
+  /** The status, unless it has the present number of keys. */
+  get miscounted(): BucketStatus | undefined {
+    return this.#status?.keys === this.implicit.size ? undefined : this.#status;
+  }
+
+  /**
+   * False if the directory does not know the bucket that has the keys (BU4), or gives one of them a token that is not
+   * new (BU7), as after a loss of its latest writes.
+   */
+  onOrders({ bucket, orders }: Orders): boolean {
+    if (this.implicit.size > 0 && bucket?.token !== this.#status!.token) return false;
+    this.#status = bucket;
+    return orders.every(
+      ({ action, key, token }) => action === "release" || token > (this.implicit.get(key)?.token ?? 0),
+    );
   }
 
   pause(): void {

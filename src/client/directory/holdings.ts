@@ -13,6 +13,7 @@
  */
 import type { Order } from "../../api/types/directory/replies.ts";
 import { type Linked, LinkedList } from "../../core/algorithms/linked-list.ts";
+import { invariant } from "../../core/assert.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
@@ -94,7 +95,9 @@ export class Holdings {
 
   /** An implicit holding has got its entry. It goes on as it is, even if it is ending (BU3). */
   register(holding: Holding, entry: number): void {
-    holding.lease.bucket.delete(holding.key);
+    const { bucket } = holding.lease;
+    invariant(holding.reason !== null || !bucket.isDropping, "A key outlasts a restore by a late entry.");
+    bucket.delete(holding.key);
     if (this.staying.delete(holding.entry)) this.staying.set(entry, holding);
     holding.entry = entry;
     if (holding.phase === "registering") this.#finish(holding, holding.state);

@@ -207,9 +207,9 @@ export class Member {
         this.#review(period);
         return { load: this.#terms.load?.(period.rate), hot: period.hot, drain: this.#wantsToLeave };
       },
-      onOrders: ({ status, orders, bucket }, obeyed) => {
+      onOrders: ({ status, orders }, obeyed) => {
         // Before the orders, which may give these keys entries that the restore has not seen (BU6).
-        if (bucket?.phase === "dropping")
+        if (lease.bucket.isDropping)
           for (const holding of lease.bucket.implicit.values()) this.holdings.end(holding, "forgotten");
         this.#standing = status;
         this.#orders = [...orders];

@@ -237,6 +237,7 @@ export class ServerLease {
     this.#at(last + renewalPeriod(this.#times.ttl - this.#times.margin), () => {
       const heartbeat = this.#listener.heartbeat();
       this.tendBucket();
+      this.#reportImplicitKeys();
       if (this.#now() >= this.#needsNoRenewalUntil || this.#unconfirmed > 0 || heartbeat.drain === true)
         return this.renew(heartbeat, (sentAt) => this.#beatAfter(sentAt));
       this.#sendWhileHeld(
@@ -249,6 +250,14 @@ export class ServerLease {
         },
       );
     });
+  }
+
+  /** For operators' counts. After a failure the count still differs, so the next period repeats it. */
+  #reportImplicitKeys(): void {
+    const { miscounted, implicit } = this.bucket;
+    if (miscounted === undefined) return;
+    const call = directoryCalls.bucket(this.id, this.#cursor, miscounted.token, implicit.size);
+    this.#remote.send(call, () => this.#poller.pollNow(), this.#renewalTimeout);
   }
 
   /** Only one of these requests is under way, so an implicit key is taken before any later order for it (BU3). */
@@ -321,7 +330,7 @@ export class ServerLease {
 
   #onOrders(reply: Orders, again: (after: Millis) => void): void {
     const { cursor, orders, dueIn } = reply;
-    if (!this.bucket.onStatus(reply.bucket))
+    if (!this.bucket.onOrders(reply))
       return this.#lose(new KvorumError("fenced", "The directory no longer has this server's bucket."));
     this.#cursor = cursor;
     this.#unconfirmed += orders.length;

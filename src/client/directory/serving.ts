@@ -230,11 +230,6 @@ export class Serving {
     return new Promise((resolve) => lease.askFor(key, resolve));
   }
 
-  /** Whether it owns keys that it has never been asked for. @internal */
-  get holdsBucket(): boolean {
-    return this.#member.lease?.bucket.isHeld === true;
-  }
-
   /** A drain goes on serving these keys, until a later call leaves them out. @internal */
   keep(keys: ReadonlySet<string>): void {
     this.#member.keep(keys);

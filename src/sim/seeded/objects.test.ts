@@ -1,6 +1,7 @@
 /** Replicated and served objects, while nodes and the application's processes fail. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
+import { Bucket } from "../../client/directory/bucket.ts";
 import { describeReplay } from "../campaign/replay.ts";
 import type { SimulationOptions } from "../simulate.ts";
 import { trySimulationWithApplication } from "../simulate-application.ts";
@@ -35,3 +36,16 @@ test.each(CASES)(
     expect((await trySimulationWithApplication(options)).hash).toBe(hash);
   },
 );
+
+const SERVED = OBJECT_APPLICATION_NAMES.filter((name) => !name.startsWith("replicated"));
+
+// With an even seed, the servers make as few entries as they can.
+test.each(SERVED)("%s: the promises hold for objects without entries", async (application) => {
+  const taken = vi.spyOn(Bucket.prototype, "add");
+  onTestFinished(() => taken.mockRestore());
+  const size = { nodes: 3, clients: 3, shards: 2, duration: 5000 };
+  const options: SimulationOptions = { seed: 2, application, workload: "idle", ...size, ...VARIANTS[0]! };
+  const { problems } = await trySimulationWithApplication(options);
+  expect(problems.length === 0 ? "" : [...problems, describeReplay(options)].join("\n")).toBe("");
+  expect(taken).toHaveBeenCalled();
+});

@@ -1,17 +1,21 @@
 /**
- * Directed scenarios of buckets (src/data/types/directory/SPEC.md). All servers take every object without an entry. The
+ * Directed scenarios of buckets (src/data/types/directory/SPEC.md). Most servers take every object without an entry. The
  * stored states would hide two owners, since only one of them can commit, so these watch the methods as they run.
  */
+import { serversKeyOf } from "../../../src/api/objects/served.ts";
 import { directories } from "../../../src/client/directory/directory.ts";
 import { ClientDriver } from "../../../src/client/driver.ts";
 import { KvorumError } from "../../../src/core/errors.ts";
+import { DEFAULT_LIMITS, LIMITS } from "../../../src/objects/served/capacity/limits.ts";
 import { servedContext } from "../../../src/objects/served/context.ts";
 import { served } from "../../../src/objects/served/declare.ts";
 import type { ObjectServer } from "../../../src/objects/served/server.ts";
+import { replyOf } from "../../../src/server/backup/cluster/shards.ts";
+import type { Application } from "../../../src/sim/application/application.ts";
 import { simulateWith } from "../../../src/sim/simulate-application.ts";
 import type { SimulatedProcess, Simulation } from "../../../src/sim/testing/types.ts";
 import { below, pick, sleep } from "../../../src/sim/workloads/objects/journal.ts";
-import { WITHOUT_ENTRIES } from "../../../src/sim/workloads/objects/limits.ts";
+import type { ObjectWorkload } from "../../../src/sim/workloads/objects/recorder.ts";
 import { calmOptions, type Directed } from "./directed.ts";
 
 const OBJECTS = 40;
@@ -33,7 +37,7 @@ class Seen {
   }
 }
 
-function keyspacesOf(seen: Seen, server: string) {
+function keyspacesOf(seen: Seen, server: string, release?: string) {
   class Worker {
     /** A blank object is always claimed before it runs, which would hide some bugs. */
     runs = 0;
@@ -48,22 +52,33 @@ function keyspacesOf(seen: Seen, server: string) {
       await sleep(duration);
       seen.running.delete(name);
     }
+    count(): number {
+      return ++this.runs;
+    }
     plan(id: number, after: number): void {
       servedContext().timers.set(`${id}`, { after, method: "work", args: [id, 20] });
     }
   }
-  return { sim: served(Worker, { shards: 1 }) };
+  return { sim: served(Worker, { shards: 1, ...(release !== undefined && { release }) }) };
 }
 
 type Keyspaces = ReturnType<typeof keyspacesOf>;
 type Server = SimulatedProcess<ObjectServer>;
 
+interface ServerOptions {
+  readonly idle?: number;
+  readonly suspectAfter?: number;
+  readonly weight?: number;
+  readonly release?: string;
+  /** Default: 0. */
+  readonly entriesPerSecond?: number;
+  onError?(): void;
+}
+
 interface Context extends Simulation<Keyspaces> {
   readonly seen: Seen;
-  serve(
-    name: string,
-    options: { idle?: number; suspectAfter?: number; weight?: number; onError?(): void },
-  ): Promise<Server>;
+  readonly application: Application;
+  serve(name: string, options: ServerOptions): Promise<Server>;
 }
 
 /** Delays the directory's requests and replies, and delivers some requests that open or close a bucket again, late. */
@@ -88,14 +103,16 @@ function disturbDirectory(seen: Seen): () => void {
 function directed(meaning: string, script: (context: Context) => Promise<void>): Directed {
   const run = async (seed: number): Promise<readonly string[]> => {
     const seen = new Seen();
-    const test = (simulation: Simulation<Keyspaces>): Promise<void> =>
+    const test: ObjectWorkload<Keyspaces>["test"] = (simulation, _recorder, _isHealed, application) =>
       script({
         ...simulation,
         seen,
-        async serve(name, options) {
+        application,
+        async serve(name, { release, entriesPerSecond = 0, ...options }) {
           const onError = (error: unknown): void => seen.report(`${name} reports ${String(error)}`);
-          const terms = { onError, weight: 1 + below(2), ...options, ...WITHOUT_ENTRIES };
-          const keyspaces = keyspacesOf(seen, name);
+          const limits = { ...DEFAULT_LIMITS, entriesPerSecond };
+          const terms = { onError, weight: 1 + below(2), ...options, [LIMITS]: limits };
+          const keyspaces = keyspacesOf(seen, name, release);
           const server = simulation.spawn(name, (db) => db.sim.serve(terms), { keyspaces });
           await server.ready();
           return server;
@@ -113,15 +130,26 @@ function directed(meaning: string, script: (context: Context) => Promise<void>):
   return { meaning, run };
 }
 
-async function churn({ db, seen, serve, always, until }: Context): Promise<void> {
-  const directory = db.directory("sim:servers");
-  const options = () => ({ idle: 100 + below(1_500) });
-  const up = [await serve("first", options()), await serve("second", options())];
-  const all = [...up];
+function watchOwners({ always }: Context, servers: readonly Server[]): void {
   always("no object is loaded at two servers", () => {
-    const loaded = all.flatMap(({ value }) => value?.objects() ?? []);
+    const loaded = servers.flatMap(({ value }) => value?.objects() ?? []);
     return new Set(loaded).size === loaded.length;
   });
+}
+
+function reportRepetitions(seen: Seen): void {
+  for (const [id, servers] of seen.runs)
+    if (servers.length > 1) seen.report(`the call ${id} has run at ${servers.join(" and at ")}`);
+}
+
+async function churn(context: Context): Promise<void> {
+  const { db, seed, seen, serve, until } = context;
+  const directory = db.directory("sim:servers");
+  // With an even seed, the load hovers around each server's threshold.
+  const options = () => ({ idle: 100 + below(1_500), entriesPerSecond: seed % 2 === 0 ? below(12) : 0 });
+  const up = [await serve("first", options()), await serve("second", options())];
+  const all = [...up];
+  watchOwners(context, all);
   const [calls, progress] = [[] as Promise<unknown>[], { ids: 0, changes: 0 }];
   // The names change slowly, so that most objects are new or asleep.
   const anyObject = (): string => `object ${Math.floor(progress.ids / 4) + below(OBJECTS)}`;
@@ -141,8 +169,10 @@ async function churn({ db, seen, serve, always, until }: Context): Promise<void>
         all.push(await serve(`server ${progress.changes}`, options()));
         up.push(all.at(-1)!);
       } else if (choice === 2) {
-        const { name } = pick(up).value!;
+        const value = pick(up).value!;
+        const { name } = value;
         await directory.drain(name);
+        if (value.objects().length > 0) seen.report(`${name} has objects after its drain has ended`);
         await sleep(below(500));
         await directory.resume(name);
         await directory.rebalance();
@@ -153,8 +183,97 @@ async function churn({ db, seen, serve, always, until }: Context): Promise<void>
   await Promise.all([call(), change()]);
   await Promise.all(calls);
   await until("every timer has run", () => seen.runs.size === progress.ids);
-  for (const [id, servers] of seen.runs)
-    if (servers.length > 1) seen.report(`the call ${id} has run at ${servers.join(" and at ")}`);
+  reportRepetitions(seen);
+}
+
+/** A canary runs beside two servers of the earlier release, which are then replaced one by one. Most calls are cold. */
+async function deploy(context: Context): Promise<void> {
+  const { connect, seen, serve } = context;
+  const all: Server[] = [];
+  const start = async (name: string, release: string): Promise<void> =>
+    void all.push(await serve(name, { release, idle: 100 + below(1_500) }));
+  watchOwners(context, all);
+  for (const name of ["old 1", "old 2"]) await start(name, "1");
+  const [calls, progress] = [[] as Promise<void>[], { ids: 0, isDone: false }];
+
+  async function call(release: string): Promise<void> {
+    const { sim } = await connect({ keyspaces: keyspacesOf(seen, "a caller", release) });
+    for (; !progress.isDone; await sleep(below(80))) {
+      const id = ++progress.ids;
+      const object = sim.get(`object ${Math.floor(id / 4) + below(OBJECTS)}`, { timeout: 30_000 });
+      const check = (): void => {
+        if (release === "2" && seen.runs.get(id)![0]!.startsWith("old"))
+          seen.report(`the call ${id} has run on an earlier release`);
+      };
+      calls.push(object.call.work(id, below(200)).then(check));
+    }
+  }
+
+  const callers = [call("1")];
+  await sleep(2_000);
+  await start("canary", "2");
+  await sleep(2_000);
+  callers.push(call("2"));
+  for (const [at, old] of all.slice(0, 2).entries()) {
+    await sleep(1_000 + below(2_000));
+    await start(`new ${at}`, "2");
+    await sleep(below(1_000));
+    await old.value!.drain();
+  }
+  progress.isDone = true;
+  await Promise.all(callers);
+  await Promise.all(calls);
+  reportRepetitions(seen);
+}
+
+/** One server dies soon after each start, and so keeps closing the others' buckets. Once, a holder hangs meanwhile. */
+async function restartLoop({ db, seen, serve }: Context): Promise<void> {
+  const options = { idle: 1_000, suspectAfter: 250, onError() {} };
+  await serve("steady", options);
+  const hanging = await serve("hanging", options);
+  const [calls, progress] = [[] as Promise<number>[], { restarts: 0 }];
+
+  async function call(): Promise<void> {
+    for (let id = 1; progress.restarts < 8; id++, await sleep(below(80)))
+      calls.push(
+        db.sim.get(`object ${Math.floor(id / 4) + below(OBJECTS)}`, { timeout: 20_000 }).call.count(),
+      );
+  }
+  async function restart(): Promise<void> {
+    for (; progress.restarts < 8; progress.restarts++) {
+      await sleep(below(1_500));
+      if (progress.restarts === 3) hanging.pause();
+      const server = await serve(`restart ${progress.restarts}`, options);
+      await sleep(below(1_500));
+      server.kill();
+      if (progress.restarts === 5) hanging.restore();
+    }
+  }
+
+  await Promise.all([call(), restart()]);
+  await Promise.all(calls);
+  const names = Array.from({ length: Math.floor(calls.length / 4) + OBJECTS }, (_, at) => `object ${at}`);
+  const counts = await Promise.all(names.map((name) => db.sim.get(name).call.count()));
+  const counted = counts.reduce((sum, count) => sum + count - 1, 0);
+  if (counted !== calls.length) seen.report(`${calls.length} calls have counted ${counted} times`);
+}
+
+/** The command with which a restore begins to recall objects. It lists only those with an entry afterwards. */
+async function restoreTokens({ application, db, seen, serve }: Context): Promise<void> {
+  const server = (await serve("holder", {})).value!;
+  const directory = db.directory("sim:servers");
+  const implicit: string[] = [];
+  for (let at = 0; at < 6; at++) {
+    await db.sim.get(`object ${at}`).call.work(0, 0);
+    if ((await directory.owners(`object ${at}`)).length === 0) implicit.push(`object ${at}`);
+  }
+  const node = application.cluster.hosts[0]!.node!;
+  const [shard] = node.keyspaces().find(({ name }) => name === "sim")!.shardList;
+  const replied = replyOf(node, shard!, ".restore-tokens", [serversKeyOf("sim"), "0"]);
+  await sleep(2_000);
+  await replied;
+  for (const name of implicit)
+    if (server.objects().includes(name)) seen.report(`${name} is still loaded after a restore`);
 }
 
 function unlessAlone(error: unknown): void {
@@ -219,4 +338,7 @@ export const BUCKET_SCENARIOS = {
   "bucket-is-drained": directed("a server drains while the next owner reads its object early", drainEarly),
   "buckets-in-churn": directed("healthy servers join, drain and move objects that have no entries", churn),
   "bucket-is-lost": directed("a server is paused in methods of objects that have no entries", takeOver),
+  "buckets-in-a-deploy": directed("a canary and a rolling deploy meet objects that have no entries", deploy),
+  "buckets-in-restarts": directed("a server restarts in a loop, also while a holder hangs", restartLoop),
+  "bucket-is-dropped": directed("a restore recalls objects that have no entries", restoreTokens),
 } as const;

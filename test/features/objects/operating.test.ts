@@ -670,7 +670,7 @@ test("messages are found by their receiver, which names their senders, and are r
   expect(await cli("object delete --match peers:* --wait 1s --yes")).toBe("deleted 2 objects\n");
 });
 
-test("the holder of a bucket is shown as the owner of objects without an entry, and a look wakes none", async () => {
+test("the tools show which objects a busy server owns without entries, and a look wakes none", async () => {
   const keyspaces = { crowd: served(Tally, { shards: 1 }) };
   const db = await connect(cluster.url, { keyspaces, user: "root", password: PASSWORD, ensure: true });
   onTestFinished(() => db.close());
@@ -687,9 +687,19 @@ test("the holder of a bucket is shown as the owner of objects without an entry, 
   }, "an object without an entry");
   const shown = async (object: string): Promise<unknown> =>
     JSON.parse(await cli(`object show crowd:${object} --json`));
-  expect(await shown("asleep")).toMatchObject({ owner: server.name, recentCalls: [], ownerProblem: null });
+  const listed = JSON.parse(await cli("object ls crowd --json")) as unknown;
+  expect(listed).toContainEqual(expect.objectContaining({ name, owner: server.name }));
+  expect(listed).toContainEqual(expect.objectContaining({ name: "asleep", owner: null }));
+  expect(await cli(`directory lookup crowd:servers ${name}`)).toContain(server.name);
+  expect(await cli("directory lookup crowd:servers asleep")).toBe("No owners.\n");
+  expect(await shown("asleep")).toMatchObject({ owner: null, recentCalls: [], ownerProblem: null });
+  expect(await directory.owners("asleep")).toEqual([]);
   expect(await shown(name)).toMatchObject({ owner: server.name, recentCalls: [{ sender: null }] });
   expect(server.objects()).not.toContain("asleep");
+  do await db.crowd.get((name += "x")).call.add(1);
+  while ((await directory.owners(name)).length > 0);
+  await cli(`object delete crowd:${name}`);
+  expect(await db.crowd.get(name).call.add(5)).toBe(5);
 });
 
 test("objects are deleted by name with the role `write`, and by a pattern with `admin`, once confirmed", async () => {

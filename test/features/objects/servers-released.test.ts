@@ -2,8 +2,9 @@
  * Object servers of 1.4.0 beside today's, in the simulator: deploys and rollbacks by drains and kills, under drawn faults.
  * Both builds keep the promises of 1.4.0. Today's also keeps the stronger ones, whichever build has stored the object.
  */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Database } from "../../../src/client/connect.ts";
+import { Bucket } from "../../../src/client/directory/bucket.ts";
 import type { ObjectServer, ServedKeyspace } from "../../../src/entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../src/entries/testing.ts";
 import { below, ON_PURPOSE, pick, sleep } from "../../../src/sim/workloads/objects/journal.ts";
@@ -285,6 +286,16 @@ test.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease())).each(seeds(extent({ gate
     ]);
     await simulate({ nodes: 1, seed }, async ({ connect, spawn, always, heal }) => {
       const seen = new Seen();
+      const { add } = Bucket.prototype;
+      let takenBesideOld = 0;
+      const spy = vi.spyOn(Bucket.prototype, "add").mockImplementation(function (
+        this: Bucket<never>,
+        ...args
+      ) {
+        if (seen.hasOldServers) takenBesideOld++;
+        add.apply(this, args);
+      });
+      onTestFinished(() => spy.mockRestore());
       const today: Options = { keyspaces: keyspacesOf(TODAY, seen) };
       const old: Options = { keyspaces: keyspacesOf(build, seen), ...client };
       const db = await connect(today);
@@ -326,6 +337,7 @@ test.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease())).each(seeds(extent({ gate
 
       await Promise.all([deploy(), call()]);
       expect(seen.oldPayments, "the payments that 1.4.0 has run").not.toEqual([]);
+      expect(takenBesideOld, "the objects without an entry beside a server of 1.4.0").toBeGreaterThan(0);
       await Promise.all(payments.map(async (check) => (await check)()));
       for (const [name, ids] of ordered) await checkShop(db, name, ids, seen);
     });

@@ -114,13 +114,9 @@ export const orders = (lease: number, cursor: number, wait?: number) =>
 export const acquire = (lease: number, cursor: number, keys: readonly string[]) =>
   directoryCall<Acquired>(".acquire", "repeatable", [lease, cursor, ...keys]);
 
-/** Opens the server's bucket, or closes the one with this token. */
-export const bucket = (lease: number, cursor: number, token?: number) =>
-  directoryCall<Orders>(
-    ".bucket",
-    "repeatable",
-    token === undefined ? [lease, cursor] : [lease, cursor, token],
-  );
+/** Opens the server's bucket. With its token, closes it, or reports its number of `keys`. */
+export const bucket = (lease: number, cursor: number, token?: number, keys?: number) =>
+  directoryCall<Orders>(".bucket", "repeatable", [lease, cursor], { token, keys });
 
 export const implicit = (lease: number, cursor: number, keys: readonly string[]) =>
   directoryCall<Implicit>(".implicit", "read", [lease, cursor, ...keys]);

@@ -86,6 +86,8 @@ export interface BucketStatus {
   readonly token: number;
   /** Unless it is open, its keys have to get entries (`closing`), or be given up (`dropping`). */
   readonly phase: "open" | "closing" | "dropping";
+  /** How many implicit keys its holder has last reported. */
+  readonly keys: number;
 }
 
 export interface Orders {
@@ -115,6 +117,8 @@ export interface Implicit extends Orders {
 
 export interface ServerInfo extends DirectoryServer {
   readonly keys: number;
+  /** For a busy server of objects: how many of its `keys` have no entry, as of its last renewal. */
+  readonly implicit?: number | undefined;
   readonly load: number;
   /** Milliseconds left of the server's lease. */
   readonly ttl: number;

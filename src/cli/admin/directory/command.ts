@@ -29,6 +29,7 @@ interface Call {
   /** After the directory's name. */
   readonly words: readonly string[];
   readonly flags: Flags;
+  readonly stderr: CliContext["stderr"];
   readonly style: Style;
 }
 
@@ -68,7 +69,7 @@ export function defineDirectory(parent: Command, { env, stderr, stdout, style }:
   }
   const on = (name: string, description: string, run: (call: Call) => Promise<Outcome>): Command =>
     add(name, description, async (reached, [key, ...words], flags) =>
-      run({ directory: await RemoteDirectory.find(reached, key!), words, flags, style }),
+      run({ directory: await RemoteDirectory.find(reached, key!), words, flags, stderr, style }),
     );
 
   add("ls [keyspace]", "List directories.", async (reached, [keyspace]) => {
@@ -133,11 +134,18 @@ export function defineDirectory(parent: Command, { env, stderr, stdout, style }:
 
 const ok = (text: string, style: Style): string => okLine(style, oneLine(text));
 
-async function keys({ directory, flags, style }: Call): Promise<Outcome> {
+async function keys({ directory, flags, stderr, style }: Call): Promise<Outcome> {
   const limit = count("--limit", flags.limit) ?? LISTED;
   const found = await directory.keys(flags.server, limit + 1);
   // A shared key comes once for each owner.
   const shown = [...new Map(found.slice(0, limit).map((one) => [one.key, one])).values()];
+  const implicit = (await directory.info()).servers
+    .filter(({ name, url }) => flags.server === undefined || [name, url].includes(flags.server))
+    .reduce((sum, server) => sum + (server.implicit ?? 0), 0);
+  if (implicit > 0)
+    stderr.write(
+      `Busy servers also own ${plural(implicit, "object")} without an entry: \`kvorum object ls\` lists all.\n`,
+    );
   return [
     shown,
     placementsText(shown, style) + (found.length > limit ? "There are more: raise --limit.\n" : ""),
@@ -166,7 +174,7 @@ async function reassign(
 
 async function drain({ directory, words, flags, style }: Call): Promise<Outcome> {
   const before = await directory.info();
-  const { name, lease, keys: had } = await directory.post("drain", { server: words[0] });
+  const { name, lease, keys: had, implicit = 0 } = await directory.post("drain", { server: words[0] });
   if (!flags.wait) return [{ name, keys: had }, ok(`${name} is handing over ${plural(had, "key")}`, style)];
   const own = ({ servers }: DirectoryInfo): ServerInfo | undefined =>
     servers.find((one) => one.lease === lease);
@@ -175,7 +183,7 @@ async function drain({ directory, words, flags, style }: Call): Promise<Outcome>
     (info) => (own(info)?.keys ?? 0) === 0 || own(info)?.status === "up",
   );
   if (own(after)?.status === "up") throw new CliError(`${name} was resumed meanwhile`, "Drain it again.");
-  if (own(after) === undefined && after.totals.moved - before.totals.moved < had)
+  if (own(after) === undefined && after.totals.moved - before.totals.moved < had - implicit)
     throw new CliError(
       `the lease of ${name} ended before it had handed everything over`,
       "Its other keys get new owners without their state. See the server's log.",
@@ -261,12 +269,14 @@ function settingsText({ rebalanceEvery, churn, tolerance, shunAt, shunFor }: Dir
 }
 
 function placementsText(placements: readonly Placement[], style: Style): string {
-  const rows = placements.flatMap(({ key, owners, moving }) =>
-    owners.map(({ name, url, token, shared }) => [
-      ...[key, name, url].map(oneLine),
-      String(token),
-      moving ? "moving" : shared ? "shared" : "",
-    ]),
+  const rows = placements.flatMap(({ key, owners, moving, holder }) =>
+    holder !== undefined
+      ? [[oneLine(key), oneLine(holder), "-", "-", "no entry"]]
+      : owners.map(({ name, url, token, shared }) => [
+          ...[key, name, url].map(oneLine),
+          String(token),
+          moving ? "moving" : shared ? "shared" : "",
+        ]),
   );
   return rows.length === 0
     ? "No owners.\n"

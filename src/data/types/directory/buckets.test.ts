@@ -51,7 +51,9 @@ test("the keys of a lost bucket go to the others, and count as asleep only after
   const d = new TestDirectory();
   const [a, b] = [d.join("a"), d.join("b", { handover: 10_000 })];
   for (const lease of [a, b]) open(d, lease);
+  const { token } = d.ask(calls.implicit(b, 0, KEYS));
   d.ask(calls.leave(b));
+  expect(d.ask(calls.implicit(a, 0, KEYS)).token).toBeGreaterThan(token);
   expect(grantedTo(d, a)).toEqual(KEYS);
   const areAsleep = (key: string): boolean[] => {
     const { orders, assignedAfter } = d.ask(calls.acquire(a, 0, [key]));
@@ -60,4 +62,18 @@ test("the keys of a lost bucket go to the others, and count as asleep only after
   expect(areAsleep("x")).toEqual([false, false]);
   d.time += 10_000;
   expect(areAsleep("y")).toEqual([true, true]);
+});
+
+test("implicit keys are counted as reported, and a bucket that has yet to close counts as one", () => {
+  const d = new TestDirectory();
+  const a = d.join("a");
+  const { token } = open(d, a)!;
+  const counts = (): number[] => [d.ask(calls.info()).keys, d.ask(calls.info()).servers[0]!.keys];
+  d.ask(calls.bucket(a, 0, token, 7));
+  d.ask(calls.bucket(a, 0, token - 1, 9));
+  expect(counts()).toEqual([7, 7]);
+  d.ask(calls.bucket(a, 0, token, 0));
+  expect(d.ask(calls.drain("a")).keys).toBe(1);
+  d.ask(calls.bucket(a, 0, token));
+  expect(counts()).toEqual([0, 0]);
 });

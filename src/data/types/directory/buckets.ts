@@ -26,12 +26,22 @@ export const mayOwnImplicitly = (directory: DirectoryState, server: Server, key:
   bucketHolder(directory, key) === server &&
   directory.entries.find(key) === undefined;
 
+/** At least 1 while the bucket is to be closed, since an operator's drain waits until the server has no keys. */
+export const implicitKeysOf = ({ bucket }: Server): number =>
+  bucket === undefined ? 0 : Math.max(bucket.keys, bucket.phase === "open" ? 0 : 1);
+
 /** Whether a key without an entry may have an owner that has only just stopped, or is still at work. */
 export const isTakingOver = ({ root }: DirectoryState, now: Millis): boolean =>
   now < (root.takeoverUntil ?? 0);
 
-function takeOverFor({ root, now }: DirectoryState, duration: Millis): void {
+/** Ends a bucket whose keys may be in use, or have been until a moment ago. */
+function takeOver(directory: DirectoryState, holder: Server, duration: Millis): void {
+  const { root, now } = directory;
+  delete holder.bucket;
   root.takeoverUntil = Math.max(root.takeoverUntil ?? 0, now + duration);
+  invariant(isTakingOver(directory, now), "The keys of an ended bucket count as asleep at once.");
+  // By their higher tokens, a former holder that is still at work notices the next owners (BU7).
+  directory.nextSerial();
 }
 
 const lacksBucket = (directory: DirectoryState): boolean =>
@@ -43,15 +53,14 @@ export function openBucket(directory: DirectoryState, server: Server): void {
   directory.root.buckets ??= directory.up().map(({ lease }) => lease);
   invariant(directory.root.buckets.includes(server.lease), "A server holds a bucket that does not exist.");
   server.latest = directory.nextSerial();
-  server.bucket = { token: server.latest, phase: "open" };
+  server.bucket = { token: server.latest, phase: "open", keys: 0 };
 }
 
 /** A late copy of the request names an earlier token, and does nothing. */
 export function closeBucket(directory: DirectoryState, server: Server, token: number): void {
   if (server.bucket?.token !== token) return;
-  // It may have given up keys that were in use a moment ago.
-  if (server.bucket.phase !== "open") takeOverFor(directory, 2 * MAX_EARLY_READ_AGE_MS);
-  delete server.bucket;
+  if (server.bucket.phase === "open") delete server.bucket;
+  else takeOver(directory, server, 2 * MAX_EARLY_READ_AGE_MS);
   reviewBuckets(directory);
 }
 
@@ -72,11 +81,8 @@ export function dropBuckets(directory: DirectoryState): void {
 export function reviewBuckets(directory: DirectoryState): void {
   const { root } = directory;
   if (root.buckets === undefined) return;
-  for (const holder of holders(directory)) {
-    if (root.leases.includes(holder.lease)) continue;
-    delete holder.bucket;
-    takeOverFor(directory, holder.handover);
-  }
+  for (const holder of holders(directory))
+    if (!root.leases.includes(holder.lease)) takeOver(directory, holder, holder.handover);
   root.buckets = dividers(directory)
     .filter(
       ({ lease, status, bucket }) => bucket !== undefined || (status === "up" && root.leases.includes(lease)),

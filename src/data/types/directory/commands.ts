@@ -248,12 +248,12 @@ const acquire: CommandSpec = {
   doc: undefined,
 };
 
-/** `key lease cursor [token]`. Opens the server's bucket, or closes the one with this token. */
+/** `key lease cursor [TOKEN token [KEYS count]]`. Opens the server's bucket, closes it, or records its number of keys. */
 const bucket: CommandSpec = {
   ...write({
     id: 580,
     name: ".bucket",
-    summary: "Open or close a server's bucket, and get its orders",
+    summary: "Open, close or count a server's bucket, and get its orders",
     arity: -4,
     forClients: true,
     frees: true,
@@ -261,12 +261,13 @@ const bucket: CommandSpec = {
     parse: (words) => ({
       lease: serial(words, "a lease"),
       seen: serial(words, "a cursor"),
-      token: words.more ? serial(words, "a token") : undefined,
+      ...options(words, { token: () => serial(words, "a token"), keys: () => serial(words, "a count") }),
     }),
-    run(directory, { lease, seen, token }) {
+    run(directory, { lease, seen, token, keys }) {
       const server = holderOf(directory, lease);
       if (token === undefined) openBucket(directory, server);
-      else closeBucket(directory, server, token);
+      else if (keys === undefined) closeBucket(directory, server, token);
+      else if (server.bucket?.token === token) server.bucket.keys = keys;
       return ordersAfter(directory, server, seen);
     },
   }),

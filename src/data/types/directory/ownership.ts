@@ -4,6 +4,7 @@
  */
 import type { Release } from "../../../api/types/directory/calls.ts";
 import { MAX_KEYS } from "../../../api/types/directory/limits.ts";
+import { invariant } from "../../../core/assert.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
 import { Failure } from "../../../core/reply.ts";
@@ -138,6 +139,10 @@ export function assign(directory: DirectoryState, key: string, to?: number): voi
   // The holder may own the key already, so only it can pass the key on (BU2).
   if (holder === undefined) fill(directory, key, { to });
   else grant(directory, key, entry, holder);
+  invariant(
+    holder === undefined || directory.ownershipsOf(key)[0]?.lease === holder.lease,
+    "A key's first entry has passed the holder of its bucket.",
+  );
 }
 
 /** Orders the owner to release the key. */

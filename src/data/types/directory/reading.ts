@@ -15,7 +15,7 @@ import type {
 } from "../../../api/types/directory/replies.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
-import { bucketHolder } from "./buckets.ts";
+import { bucketHolder, implicitKeysOf } from "./buckets.ts";
 import type { DirectoryState } from "./directory.ts";
 import { stateOf } from "./ownership.ts";
 import { moving } from "./rebalance.ts";
@@ -62,7 +62,15 @@ export function serverInfo(
   suspicion = suspicions(directory),
 ): ServerInfo {
   const { keys, load, expiry } = server;
-  return { ...listed(server), keys, load, ttl: expiry - directory.now, suspicion: suspicion(server) };
+  const implicit = implicitKeysOf(server);
+  return {
+    ...listed(server),
+    keys: keys + implicit,
+    ...(implicit > 0 && { implicit }),
+    load,
+    ttl: expiry - directory.now,
+    suspicion: suspicion(server),
+  };
 }
 
 export function info(directory: DirectoryState): DirectoryInfo {
@@ -71,7 +79,7 @@ export function info(directory: DirectoryState): DirectoryInfo {
   const servers = directory.members().map((server) => serverInfo(directory, server, suspicion));
   return {
     version,
-    keys,
+    keys: servers.reduce((sum, { implicit = 0 }) => sum + implicit, keys),
     moving: moving(directory),
     parked: directory.owned.count(PARKED),
     servers,

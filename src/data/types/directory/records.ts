@@ -66,7 +66,7 @@ export interface Server extends Registration {
   hot: readonly HotKey[];
   reports: readonly Report[];
   /** Present while it may own keys without an entry. */
-  bucket?: { readonly token: number; phase: BucketStatus["phase"] };
+  bucket?: { readonly token: number; phase: BucketStatus["phase"]; keys: number };
   /** What becomes of its keys, once the lease has been ended. */
   ended?: "reassign" | "forget";
   /** The lease runs again after an outage, and may have lost keys that its server does not know of. */

@@ -32,6 +32,8 @@ export interface NodeRequest extends Pick<
   "kind" | "object" | "method" | "timeout" | "caller" | "allow" | "idempotencyKey" | "traceparent"
 > {
   readonly args: Uint8Array;
+  /** Gets the request in place of the object's owner, so that the object is not given one. */
+  readonly server?: string;
 }
 
 interface Open {
@@ -153,6 +155,7 @@ export class NodeCaller implements Endpoint {
 
   /** Only an object without an owner costs a write. */
   #lookUp(open: Open, how: "owners" | "lookup"): void {
+    if (open.request.server !== undefined) return this.#sendCopy(open, open.request.server);
     const { context } = this.#relay;
     const call = how === "owners" ? directoryCalls.owners : directoryCalls.lookup;
     open.server = null;

@@ -451,6 +451,9 @@ export class ServerHost implements HostServices {
 
   #receive(from: string, request: Request): void {
     if (request.kind === "pull") return this.streams.pull(from, request);
+    // Only the holder of a bucket can tell operators which of its objects it owns. This does not count as a use.
+    if (request.kind === "owned")
+      return this.answer(from, request.number, returned(`${this.serving.owns(request.object)}`));
     if (!isFollowing(request.kind)) return this.#admission.receive(from, request);
     this.take(request.object, callTask(from, request, this.caller.driver.clock.now(), this.definition));
   }
@@ -481,9 +484,6 @@ export class ServerHost implements HostServices {
       else this.settle(task, AGAIN);
     } else if (live !== undefined) live.add(task);
     else if (this.isArriving(name)) this.#arriving.get(name)!.push(task);
-    // Operators cannot tell which objects of a bucket sleep, and their look must not wake one.
-    else if (task.kind === "call" && task.request.kind === "inspect" && this.serving.holdsBucket)
-      this.settle(task, returned("null"));
     else void this.#await(name, [task]);
   }
 

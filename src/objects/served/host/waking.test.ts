@@ -46,11 +46,15 @@ test(
     const { db, serve, sleep, until } = scene;
     const [server, directory] = [(await serve({ idle: 8000 })).value!, await directoryOf(scene)];
     await rush(scene);
-    const { keys } = await directory.info();
+    const entries = async (): Promise<number> => (await Array.fromAsync(directory.keys())).length;
+    const keys = await entries();
     expect([keys <= 250, server.objects().length]).toEqual([true, CROWD.length]);
     for (let calls = 0; calls < 6; calls++, await sleep(1000))
       await db.rooms.get(CROWD.at(-1)!).call.say("b");
-    expect((await directory.info()).keys).toBe(keys + 1);
+    expect(await entries()).toBe(keys + 1);
+    await until("the server has reported", async () => (await directory.info()).keys === CROWD.length);
+    const counts = { keys: CROWD.length, implicit: CROWD.length - keys - 1 };
+    expect(await directory.info()).toMatchObject({ servers: [counts] });
     await until("all objects sleep", () => server.objects().length === 0);
     expect(await db.rooms.get(CROWD.at(-2)!).call.say("b")).toBe(2);
     expect(await directory.info()).toMatchObject({ keys: 1, totals: { assigned: keys + 2 } });
@@ -63,9 +67,25 @@ test(
     const [first, directory] = [(await scene.serve()).value!, await directoryOf(scene)];
     await rush(scene);
     await scene.serve();
-    await scene.until("all have entries", async () => (await directory.info()).keys === CROWD.length);
+    await scene.until(
+      "all have entries",
+      async () => (await directory.info()).totals.assigned === CROWD.length,
+    );
     expect(first.objects()).toHaveLength(CROWD.length);
     expect(await directory.rebalance()).toBeGreaterThan(0);
+  }),
+);
+
+test(
+  "an operator's drain ends only when the objects without an entry have left",
+  play(async (scene) => {
+    const server = (await scene.serve({ idle: 100, ...WITHOUT_ENTRIES })).value!;
+    const directory = await directoryOf(scene);
+    for (let at = 0; at < 100; at++, await scene.sleep(100))
+      await scene.db.rooms.get(`room ${at}`).call.say("a");
+    expect(await Array.fromAsync(directory.keys())).toEqual([]);
+    await directory.drain(server.name);
+    expect(server.objects()).toEqual([]);
   }),
 );
 

@@ -13,7 +13,7 @@ import { checkedChoice } from "../../checkers/checked-choice.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import type { Simulation } from "../../testing/types.ts";
 import { below, Journal, ON_PURPOSE, sleep } from "./journal.ts";
-import { WITHOUT_ENTRIES } from "./limits.ts";
+import { drawBuckets } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
 
@@ -187,7 +187,7 @@ export function backgroundWork(options: SimulationOptions): ObjectWorkload<Keysp
           const server = await db.sim.serve({
             idle: 300 + below(1_500),
             onError: throwUnlessOfKvorum,
-            ...(options.seed % 2 === 0 && WITHOUT_ENTRIES),
+            ...drawBuckets(options.seed),
           });
           await sleep(below(5_000));
           if (isHealed()) return;

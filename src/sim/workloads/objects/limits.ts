@@ -7,13 +7,21 @@ export const WITHOUT_ENTRIES: { readonly [LIMITS]: Limits } = {
   [LIMITS]: { ...DEFAULT_LIMITS, entriesPerSecond: 0 },
 };
 
+/** By the seed's remainder: no entries, the default, no entries, and a threshold around which the load hovers. */
+const ENTRIES_PER_SECOND = [0, DEFAULT_LIMITS.entriesPerSecond, 0, 1];
+
+/** Returns options for `serve()`, with which the servers of three seeds in four hold buckets. */
+export const drawBuckets = (seed: number): { readonly [LIMITS]: Limits } => ({
+  [LIMITS]: { ...DEFAULT_LIMITS, entriesPerSecond: ENTRIES_PER_SECOND[seed % ENTRIES_PER_SECOND.length]! },
+});
+
 /** Returns options for `serve()`. */
-export function drawLimits(seed: string | number, server: string): { readonly [LIMITS]: Limits } {
+export function drawLimits(seed: number, server: string): { readonly [LIMITS]: Limits } {
   const random = new SimulatedRandom(seed).fork(`limits of ${server}`);
-  if (random.chance(0.5)) return { [LIMITS]: DEFAULT_LIMITS };
+  if (random.chance(0.5)) return drawBuckets(seed);
   const small = (): number => random.integer(1, 3);
   const limits: Limits = {
-    ...DEFAULT_LIMITS,
+    ...drawBuckets(seed)[LIMITS],
     startsPerSlice: small(),
     callsPerClient: small(),
     pendingObjects: small(),
@@ -22,7 +30,6 @@ export function drawLimits(seed: string | number, server: string): { readonly [L
     many: small(),
     channels: small(),
     stalledMs: random.integer(50, DEFAULT_LIMITS.stalledMs),
-    entriesPerSecond: random.integer(0, 1),
   };
   return { [LIMITS]: limits };
 }

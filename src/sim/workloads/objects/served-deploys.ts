@@ -11,7 +11,7 @@ import { served, type ServedOf } from "../../../objects/served/declare.ts";
 import { checkedChoice } from "../../checkers/checked-choice.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import { below, Journal, pick, sleep } from "./journal.ts";
-import { WITHOUT_ENTRIES } from "./limits.ts";
+import { drawBuckets } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
 
@@ -65,7 +65,7 @@ export function servedDeploys(options: SimulationOptions): ObjectWorkload<Keyspa
       /** While the latest release pauses, it is rolled back. */
       const serve = async ({ sim }: Database<Keyspaces>): Promise<void> => {
         do {
-          const server = await sim.serve({ ...serving, ...(options.seed % 2 === 0 && WITHOUT_ENTRIES) });
+          const server = await sim.serve({ ...serving, ...drawBuckets(options.seed) });
           await sleep(below(4_000));
           await (below(3) > 0 ? server.drain() : server.close()).catch(throwUnlessOfKvorum);
           await sleep(below(1_500));

@@ -9,7 +9,7 @@ import { served, type ServedOf } from "../../../objects/served/declare.ts";
 import { checkedChoice } from "../../checkers/checked-choice.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import { below, Journal, ON_PURPOSE, pick, sleep } from "./journal.ts";
-import { WITHOUT_ENTRIES } from "./limits.ts";
+import { drawBuckets } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
 
@@ -209,7 +209,7 @@ export function objectTables(options: SimulationOptions): ObjectWorkload<Keyspac
             const server = await sim.serve({
               ...serving,
               idle: 300 + below(3_000),
-              ...(options.seed % 2 === 0 && WITHOUT_ENTRIES),
+              ...drawBuckets(options.seed),
             });
             await sleep(below(6_000));
             await (below(3) > 0 ? server.drain() : server.close()).catch(throwUnlessOfKvorum);

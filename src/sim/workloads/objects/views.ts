@@ -26,6 +26,7 @@ import type { SimulationOptions } from "../../simulate.ts";
 import type { Simulation } from "../../testing/types.ts";
 import { anyArguments } from "./any-arguments.ts";
 import { below, pick, sleep } from "./journal.ts";
+import { drawBuckets } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
 
@@ -237,7 +238,8 @@ export function namedViews(options: SimulationOptions): ObjectWorkload<Keyspaces
         },
         { keyspaces: releases[Number(isNext)]! },
       );
-    const serve = (db: Database<Keyspaces>) => db.sim.serve({ onError: throwUnlessOfKvorum });
+    const serve = (db: Database<Keyspaces>) =>
+      db.sim.serve({ onError: throwUnlessOfKvorum, ...drawBuckets(options.seed) });
     const gateways = [
       start("gateway and server", (db) => serve(db).then(() => startGateway(db, isNext))),
       start("gateway", async (db) => startGateway(db, isNext)),

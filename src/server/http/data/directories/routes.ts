@@ -5,6 +5,7 @@ import { BATCH } from "../../../../api/types/directory/limits.ts";
 import { ask, block, read } from "../calls.ts";
 import { bounded, bytesOut, cursorOut, duration, PAGING, READING, span, text } from "../inputs.ts";
 import { describedPage, LISTING } from "../keys.ts";
+import { confirmingHolders } from "../objects/holders.ts";
 import { answering, route } from "../route.ts";
 import { optionalBody } from "../actions.ts";
 import { action, FOLLOWING, group } from "./define.ts";
@@ -61,9 +62,10 @@ const reads = [
     summary: "Get the owners of a key without assigning one",
     query: { ...READING, of: text.describe("The key.") },
     answers: { 200: { description: "`owners` may be empty.", schema: placement } },
-    run: async (request) => ({
-      body: (await ask(read, request, directoryCalls.owners([request.query.of]))).keys[0],
-    }),
+    async run(request) {
+      const { keys } = await ask(read, request, directoryCalls.owners([request.query.of]));
+      return { body: await confirmingHolders(request.incoming)(keys[0]!) };
+    },
   }),
   route("GET /directories/{key}/changes", {
     id: "getDirectoryChanges",

@@ -27,6 +27,10 @@ export const server = z.strictObject({ ...ENDPOINT, weight: z.number(), status }
 
 export const serverInfo = server.extend({
   keys: z.int(),
+  implicit: z
+    .int()
+    .optional()
+    .describe("For a busy server of objects: how many of its `keys` have no entry, and so are not listed."),
   load: z.number(),
   ttl: z.int().describe("Milliseconds that are left of its lease."),
   suspicion: z.number().describe("The weight of the reports against it."),

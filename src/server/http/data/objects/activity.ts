@@ -77,10 +77,9 @@ export async function activityOf(incoming: Incoming, keys: Keys, object: Summary
     const outcome = await owner.ask({ kind: "inspect", ...request });
     owner.close();
     try {
-      const live = resultOf(outcome, inspection.nullable());
-      // The holder of a bucket may not have the object loaded. The alarm is in the object's summary.
-      if (live !== null)
-        return { ...live, timers: live.timers.filter(({ name }) => name !== "onAlarm"), work, problem };
+      const live = resultOf(outcome, inspection);
+      // The alarm is in the object's summary.
+      return { ...live, timers: live.timers.filter(({ name }) => name !== "onAlarm"), work, problem };
     } catch (error) {
       if (!(error instanceof HttpProblem)) throw error;
       problem = error.message;

@@ -23,6 +23,7 @@ import { answering, type Checked, type Incoming, route } from "../route.ts";
 import { activity, activityOf } from "./activity.ts";
 import { contents, contentsOf } from "./contents.ts";
 import { deleteRoute } from "./delete.ts";
+import { confirmingHolders } from "./holders.ts";
 import { keysOf, noSuchObject, refuseWithoutLog } from "./keyspace.ts";
 import { parsed } from "./owner.ts";
 import { rowsRoute } from "./rows.ts";
@@ -97,6 +98,7 @@ async function pageOf(
   const { query } = request;
   const keys = keysOf(request);
   const from = binaryString(fromCursor(query.cursor));
+  const confirm = confirmingHolders(request.incoming);
   const objects: Summary[] = [];
   for (const { way, prefix, type, keyOf, nameOf } of WAYS) {
     if (from > prefix && !from.startsWith(prefix)) continue;
@@ -110,7 +112,7 @@ async function pageOf(
       return (typeof key === "string" ? nameOf(key) : null) ?? [];
     });
     while (names.length > 0) {
-      const some = names.splice(0, OBJECTS_AT_ONCE).map((name) => summaryOf(keys, way, name));
+      const some = names.splice(0, OBJECTS_AT_ONCE).map((name) => summaryOf(keys, way, name, confirm));
       for (const object of await Promise.all(some))
         if (object !== null && (object.exists || object.crashing.length > 0)) objects.push(object);
     }
@@ -142,7 +144,7 @@ export const objectRoutes = [
       const keys = keysOf(request);
       const name = Buffer.from(request.element("name")).toString();
       for (const { way } of WAYS) {
-        const found = await summaryOf(keys, way, name);
+        const found = await summaryOf(keys, way, name, confirmingHolders(request.incoming));
         if (found !== null) return { body: { ...found, ...(await contentsOf(keys, found)) } };
       }
       throw noSuchObject(request.incoming, "object", name);
@@ -160,7 +162,7 @@ export const objectRoutes = [
     async run(request) {
       const keys = keysOf(request);
       const name = Buffer.from(request.element("name")).toString();
-      const found = await summaryOf(keys, "served", name);
+      const found = await summaryOf(keys, "served", name, confirmingHolders(request.incoming));
       if (found === null) throw noSuchObject(request.incoming, "served object", name);
       return { body: await activityOf(request.incoming, keys, found) };
     },

@@ -5,6 +5,7 @@ import { logKey, replicatedSummary, snapshotKey } from "../../../../api/objects/
 import { SERVERS_KEY, servedKey, servedSummary } from "../../../../api/objects/served.ts";
 import { migratedVersion, upkeepOf, upkeepOfBacklog } from "../../../../api/objects/tables.ts";
 import * as directoryCalls from "../../../../api/types/directory/calls.ts";
+import type { Placement } from "../../../../api/types/directory/replies.ts";
 import * as streamCalls from "../../../../api/types/stream/calls.ts";
 import { KvorumError } from "../../../../core/errors.ts";
 import { HttpProblem } from "../../problems.ts";
@@ -68,6 +69,9 @@ export type Way = Summary["way"];
 /** Returns the reader of a key, which is named without its keyspace. */
 export type Keys = (key: string) => Ask;
 
+/** See `confirmingHolders`. */
+type Confirm = (placement: Placement) => Placement | Promise<Placement>;
+
 const UNKNOWN = {
   exists: true,
   version: null,
@@ -107,7 +111,7 @@ async function replicated(keys: Keys, name: string): Promise<Partial<Summary> | 
   return { entries, version: snapshot.version, size: snapshot.size, calls: snapshot.calls };
 }
 
-async function served(keys: Keys, name: string): Promise<Partial<Summary> | null> {
+async function served(keys: Keys, name: string, confirm: Confirm): Promise<Partial<Summary> | null> {
   const [stored, marks] = await Promise.all([
     keys(servedKey(name))(servedSummary()),
     keys(crashesKey(name))(suspects()),
@@ -119,6 +123,7 @@ async function served(keys: Keys, name: string): Promise<Partial<Summary> | null
   if (stored === null && crashing.length === 0) return null;
   const { exists, version, calls, alarm } = stored ?? UNKNOWN;
   const placed = await keys(SERVERS_KEY)(directoryCalls.owners([name]));
+  const { owners, holder } = await confirm(placed.keys[0]!);
   const needsMigrate = stored?.backlog.some(({ migratesTo }) => migratesTo !== undefined);
   const migrated =
     stored && Math.min(needsMigrate ? 1 : stored.version, ...stored.tables.map(migratedVersion));
@@ -136,14 +141,22 @@ async function served(keys: Keys, name: string): Promise<Partial<Summary> | null
     waitingSince: stored?.waitingSince ?? null,
     migrated,
     upkeep,
-    owner: placed.keys[0]?.owners[0]?.name ?? placed.keys[0]?.holder ?? null,
+    owner: owners[0]?.name ?? holder ?? null,
   };
 }
 
-/** Null: there is no such object. One that is damaged has a `problem`, so that it fails no page. */
-export async function summaryOf(keys: Keys, way: Way, name: string): Promise<Summary | null> {
+/**
+ * Null: there is no such object. One that is damaged has a `problem`, so that it fails no page. Without `confirm`, the
+ * `owner` may only hold the object's bucket.
+ */
+export async function summaryOf(
+  keys: Keys,
+  way: Way,
+  name: string,
+  confirm: Confirm = (placement) => placement,
+): Promise<Summary | null> {
   try {
-    const found = await (way === "replicated" ? replicated : served)(keys, name);
+    const found = await (way === "replicated" ? replicated : served)(keys, name, confirm);
     return found && summary.parse({ name, way, ...UNKNOWN, ...found, problem: null });
   } catch (error) {
     return { name, way, ...UNKNOWN, problem: problemOf(error) };
