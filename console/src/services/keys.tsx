@@ -21,15 +21,23 @@ interface KeysProps extends Keyed {
   /** The names of all servers, and of those that take keys. */
   readonly servers: readonly string[];
   readonly up: readonly string[];
+  /** How many objects busy servers own without an entry. */
+  readonly implicit: number;
 }
+
+const namesOf = ({ owners, holder }: Placement): string[] =>
+  holder === undefined ? owners.map(({ name }) => name) : [holder];
 
 const COLUMNS: readonly Column<Placement>[] = [
   { header: "Key", cell: ({ key }) => <Line value={key} /> },
   {
     header: "Owner",
-    cell: ({ owners, moving }) => (
+    cell: (row) => (
       <>
-        {owners.map(({ name }) => serverLabel(name)).join(", ")} {moving && <Badge tone="info">moving</Badge>}
+        {namesOf(row)
+          .map((name) => serverLabel(name))
+          .join(", ")}{" "}
+        {row.moving && <Badge tone="info">moving</Badge>}
       </>
     ),
   },
@@ -37,7 +45,7 @@ const COLUMNS: readonly Column<Placement>[] = [
 ];
 
 export function Keys(props: KeysProps): ReactNode {
-  const { at, servers } = props;
+  const { at, servers, implicit } = props;
   const [server, setServer] = useParameter("server");
   const [wanted, setWanted] = useParameter("find");
   const load = async (from: string | undefined, signal: AbortSignal): Promise<Rows<Placement>> => {
@@ -47,7 +55,7 @@ export function Keys(props: KeysProps): ReactNode {
         asking(at, { of: wanted }),
         signal,
       );
-      return { rows: found.owners.length === 0 ? [] : [found], cursor: null };
+      return { rows: namesOf(found).length === 0 ? [] : [found], cursor: null };
     }
     const input = asking(at, { server: server || undefined, cursor: from, limit: String(PAGE_ROWS) });
     const { keys, cursor } = await call("GET /v1/keyspaces/{keyspace}/directories/{key}/keys", input, signal);
@@ -91,17 +99,14 @@ export function Keys(props: KeysProps): ReactNode {
         ]}
         empty={<Empty title="No key found">A key gets its owner when a client first looks it up.</Empty>}
       />
+      {implicit > 0 && <p>Objects without an entry, which only their exact key finds here: {implicit}.</p>}
     </Card>
   );
 }
 
-function Move({
-  at,
-  need,
-  up,
-  placement: { key, owners },
-}: KeysProps & { readonly placement: Placement }): ReactNode {
-  const others = up.filter((server) => owners.every(({ name }) => name !== server));
+function Move({ at, need, up, placement }: KeysProps & { readonly placement: Placement }): ReactNode {
+  const { key } = placement;
+  const others = up.filter((server) => !namesOf(placement).includes(server));
   if (others.length === 0) return null;
   return (
     <FormButton

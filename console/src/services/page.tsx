@@ -111,7 +111,12 @@ function Service(service: Keyed): ReactNode {
                 empty={<Empty title="No server has a lease" />}
               />
             </Card>
-            <Keys {...service} servers={info.servers.map(({ name }) => name)} up={up} />
+            <Keys
+              {...service}
+              servers={info.servers.map(({ name }) => name)}
+              up={up}
+              implicit={info.servers.reduce((sum, { implicit = 0 }) => sum + implicit, 0)}
+            />
           </>
         )}
       </Loaded>

@@ -23,7 +23,7 @@ async function holderIn(scene: Scene) {
     { released: (key, reason) => (released.push(`${key} ${reason}`), 7), error() {} },
     { implicitAbove: 0 },
   );
-  for (const key of ["first", "k"]) await serving.askFor(key);
+  await serving.askFor("k");
   expect([serving.owns("k"), await rooms.owners("k")]).toEqual([true, []]);
   return { remote, rooms, serving, released };
 }

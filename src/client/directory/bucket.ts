@@ -17,8 +17,8 @@ type Step = "open" | "register" | "close" | null;
 export class Bucket<Holding extends { readonly token: number }> {
   /** The holdings without an entry, until they have one or are over. */
   readonly implicit = new Map<string, Holding>();
-  /** Whether the cluster version has buckets. */
-  isSupported = false;
+  /** Whether the cluster version has buckets, as the last `.acquire` has told. */
+  isSupported: boolean;
   /** As the directory has last reported it. Undefined while the lease holds no bucket. */
   #status: BucketStatus | undefined;
   /** The token of the bucket that it has last asked to close. */
@@ -37,6 +37,8 @@ export class Bucket<Holding extends { readonly token: number }> {
   constructor(clock: ClientRuntime["clock"], busyAbove: number) {
     this.#clock = clock;
     this.#busyAbove = busyAbove;
+    // With this threshold, no `.acquire` need come first.
+    this.isSupported = busyAbove === 0;
   }
 
   get isHeld(): boolean {

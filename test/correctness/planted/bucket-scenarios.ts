@@ -301,7 +301,6 @@ async function takeOver({ db, connect, seen, serve, spawn, until }: Context): Pr
   // A caller that knew the former owner would look the objects up, and so have them claimed.
   const { sim } = await connect();
   const calls: Promise<void>[] = [];
-  // One after the other, since the server takes its first object with an entry.
   for (const [at, name] of names.entries()) {
     calls.push(sim.get(name, { timeout: 30_000 }).call.work(2 + at, 5_000));
     await until("the method runs", () => seen.running.has(name));

@@ -680,7 +680,7 @@ test("the tools show which objects a busy server owns without entries, and a loo
   const server = await db.crowd.serve({ ...SERVER, ...WITHOUT_ENTRIES });
   const directory = db.directory("crowd:servers");
   let name = "";
-  // A call that is slow, or is the server's first, makes an entry.
+  // A call that is slow makes an entry.
   await until(async () => {
     await db.crowd.get((name += "x")).call.add(1);
     return (await directory.owners(name)).length === 0;

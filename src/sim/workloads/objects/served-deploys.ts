@@ -26,6 +26,8 @@ type Keyspaces = { readonly sim: ServedOf<Deployed> };
 
 const NAMES = ["a", "b"];
 const RELEASES = 3;
+/** With an even seed, the names change so often, so that deploys also meet new and sleeping objects. */
+const NAMES_LAST_MS = 700;
 
 function classOf(release: number, recorder: Recorder): new () => Deployed {
   return class extends Journal {
@@ -55,6 +57,8 @@ function classOf(release: number, recorder: Recorder): new () => Deployed {
 export function servedDeploys(options: SimulationOptions): ObjectWorkload<Keyspaces> {
   const choice = checkedChoice(options) as { readonly replication: "raft" };
   const serving = { suspectAfter: 250, onError: throwUnlessOfKvorum };
+  const period = (): string =>
+    options.seed % 2 === 0 ? `${Math.floor(Date.now() / NAMES_LAST_MS) % 10}` : "";
   return {
     client: { keyspaces: { sim: served<Deployed>(choice) } },
     promises: { keepsOrder: true },
@@ -80,7 +84,7 @@ export function servedDeploys(options: SimulationOptions): ObjectWorkload<Keyspa
         const call = async ({ sim }: Database<Keyspaces>, incarnation: number): Promise<void> => {
           const calls: Promise<void>[] = [];
           for (const session = `caller ${release}.${incarnation}`; !isHealed(); await sleep(below(120))) {
-            const [key, value] = [pick(NAMES), recorder.nextId()];
+            const [key, value] = [pick(NAMES) + period(), recorder.nextId()];
             const append = (): Promise<number> => sim.get(key).call.appendFrom(release, value);
             calls.push(recorder.call({ session, f: "append", key, value }, append));
           }
@@ -96,7 +100,7 @@ export function servedDeploys(options: SimulationOptions): ObjectWorkload<Keyspa
       while (!isHealed()) await sleep(100);
       await (await connect(declared(RELEASES + 1))).sim.serve(serving);
       await Promise.all(callers);
-      for (const key of NAMES) {
+      for (const key of new Set([...NAMES, ...recorder.objects()])) {
         const { call } = db.sim.get(key);
         await until(`each timer and message of ${key} has run once`, async () => (await call.owed()) === 0);
         await recorder.demandAppend(key, (id) => call.append(id));
