@@ -130,10 +130,13 @@ function directed(meaning: string, script: (context: Context) => Promise<void>):
   return { meaning, run };
 }
 
-function watchOwners({ always }: Context, servers: readonly Server[]): void {
+function watchOwners({ always, seen }: Context, servers: readonly Server[]): void {
   always("no object is loaded at two servers", () => {
     const loaded = servers.flatMap(({ value }) => value?.objects() ?? []);
-    return new Set(loaded).size === loaded.length;
+    if (new Set(loaded).size === loaded.length) return true;
+    // A test that only throws does not count as a catch.
+    seen.report("an object is loaded at two servers");
+    return false;
   });
 }
 
