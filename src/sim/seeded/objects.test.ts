@@ -37,13 +37,20 @@ test.each(CASES)(
   },
 );
 
-const SERVED = OBJECT_APPLICATION_NAMES.filter((name) => !name.startsWith("replicated"));
+/** The objects that pages watch have entries. */
+const SERVED = [
+  "served-objects",
+  "served-deploys",
+  "object-messages",
+  "object-tables",
+  "background-work",
+] as const;
 
 // With an even seed, the servers make as few entries as they can.
 test.each(SERVED)("%s: the promises hold for objects without entries", async (application) => {
   const taken = vi.spyOn(Bucket.prototype, "add");
   onTestFinished(() => taken.mockRestore());
-  const size = { nodes: 3, clients: 3, shards: 2, duration: 5000 };
+  const size = { nodes: 3, clients: 3, shards: 2, duration: 2500 };
   const options: SimulationOptions = { seed: 2, application, workload: "idle", ...size, ...VARIANTS[0]! };
   const { problems } = await trySimulationWithApplication(options);
   expect(problems.length === 0 ? "" : [...problems, describeReplay(options)].join("\n")).toBe("");

@@ -46,7 +46,10 @@ test(
     const { db, serve, sleep, until } = scene;
     const [server, directory] = [(await serve({ idle: 8000 })).value!, await directoryOf(scene)];
     await rush(scene);
-    const entries = async (): Promise<number> => (await Array.fromAsync(directory.keys())).length;
+    const entries = async (): Promise<number> => {
+      const { assigned, forgotten } = (await directory.info()).totals;
+      return assigned - forgotten;
+    };
     const keys = await entries();
     expect([keys <= 250, server.objects().length]).toEqual([true, CROWD.length]);
     for (let calls = 0; calls < 6; calls++, await sleep(1000))
@@ -83,7 +86,7 @@ test(
     const directory = await directoryOf(scene);
     for (let at = 0; at < 100; at++, await scene.sleep(100))
       await scene.db.rooms.get(`room ${at}`).call.say("a");
-    expect(await Array.fromAsync(directory.keys())).toEqual([]);
+    expect((await directory.info()).totals.assigned).toBe(0);
     await directory.drain(server.name);
     expect(server.objects()).toEqual([]);
   }),

@@ -15,6 +15,18 @@ export const drawBuckets = (seed: number): { readonly [LIMITS]: Limits } => ({
   [LIMITS]: { ...DEFAULT_LIMITS, entriesPerSecond: ENTRIES_PER_SECOND[seed % ENTRIES_PER_SECOND.length]! },
 });
 
+const NAMES_LAST_MS = 900;
+const NAMES_RETURN_AFTER = 4;
+
+/**
+ * For workloads whose few objects would always be in use, and so have entries. Where servers hold buckets, names that
+ * end with this change as time passes, so that calls also meet new and sleeping objects.
+ */
+export const nameSuffix = (seed: number): string =>
+  drawBuckets(seed)[LIMITS].entriesPerSecond === DEFAULT_LIMITS.entriesPerSecond
+    ? ""
+    : `${Math.floor(Date.now() / NAMES_LAST_MS) % NAMES_RETURN_AFTER}`;
+
 /** Returns options for `serve()`. */
 export function drawLimits(seed: number, server: string): { readonly [LIMITS]: Limits } {
   const random = new SimulatedRandom(seed).fork(`limits of ${server}`);

@@ -11,7 +11,7 @@ import { served, type ServedOf } from "../../../objects/served/declare.ts";
 import { checkedChoice } from "../../checkers/checked-choice.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import { below, Journal, pick, sleep } from "./journal.ts";
-import { drawBuckets } from "./limits.ts";
+import { drawBuckets, nameSuffix } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
 
@@ -26,8 +26,6 @@ type Keyspaces = { readonly sim: ServedOf<Deployed> };
 
 const NAMES = ["a", "b"];
 const RELEASES = 3;
-/** With an even seed, the names change so often, so that deploys also meet new and sleeping objects. */
-const NAMES_LAST_MS = 700;
 
 function classOf(release: number, recorder: Recorder): new () => Deployed {
   return class extends Journal {
@@ -57,8 +55,6 @@ function classOf(release: number, recorder: Recorder): new () => Deployed {
 export function servedDeploys(options: SimulationOptions): ObjectWorkload<Keyspaces> {
   const choice = checkedChoice(options) as { readonly replication: "raft" };
   const serving = { suspectAfter: 250, onError: throwUnlessOfKvorum };
-  const period = (): string =>
-    options.seed % 2 === 0 ? `${Math.floor(Date.now() / NAMES_LAST_MS) % 10}` : "";
   return {
     client: { keyspaces: { sim: served<Deployed>(choice) } },
     promises: { keepsOrder: true },
@@ -84,7 +80,7 @@ export function servedDeploys(options: SimulationOptions): ObjectWorkload<Keyspa
         const call = async ({ sim }: Database<Keyspaces>, incarnation: number): Promise<void> => {
           const calls: Promise<void>[] = [];
           for (const session = `caller ${release}.${incarnation}`; !isHealed(); await sleep(below(120))) {
-            const [key, value] = [pick(NAMES) + period(), recorder.nextId()];
+            const [key, value] = [pick(NAMES) + nameSuffix(options.seed), recorder.nextId()];
             const append = (): Promise<number> => sim.get(key).call.appendFrom(release, value);
             calls.push(recorder.call({ session, f: "append", key, value }, append));
           }

@@ -9,7 +9,7 @@ import { served, type ServedOf } from "../../../objects/served/declare.ts";
 import { checkedChoice } from "../../checkers/checked-choice.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import { below, Journal, ON_PURPOSE, pick, sleep } from "./journal.ts";
-import { drawBuckets } from "./limits.ts";
+import { drawBuckets, nameSuffix } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
 
@@ -222,7 +222,7 @@ export function objectTables(options: SimulationOptions): ObjectWorkload<Keyspac
         run(`caller ${i + 1}`, async (own, incarnation) => {
           const calls: Promise<unknown>[] = [];
           for (; !isHealed(); await sleep(below(700)))
-            calls.push(...callSome(own, recorder, `caller ${i + 1}.${incarnation}`));
+            calls.push(...callSome(own, recorder, `caller ${i + 1}.${incarnation}`, options.seed));
           await Promise.all(calls);
         }),
       );
@@ -235,7 +235,7 @@ export function objectTables(options: SimulationOptions): ObjectWorkload<Keyspac
       await Promise.all(callers);
       for (const { name, error } of (await last.upgrade()).failed)
         recorder.refuse(name, `its upgrade failed: ${String(error)}`);
-      for (const key of NAMES) {
+      for (const key of new Set([...NAMES, ...recorder.objects()])) {
         const { call } = db.sim.get(key);
         report(recorder, key, await call.auditTrigger());
         await recorder.demandAppend(key, (id) => call.append(id));
@@ -250,8 +250,13 @@ function report(recorder: Recorder, key: string, problem: string | null): void {
   if (problem !== null) recorder.refuse(key, `its table differs from its map: ${problem}`);
 }
 
-function callSome({ sim }: Database<Keyspaces>, recorder: Recorder, session: string): Promise<unknown>[] {
-  const key = pick(NAMES);
+function callSome(
+  { sim }: Database<Keyspaces>,
+  recorder: Recorder,
+  session: string,
+  seed: number,
+): Promise<unknown>[] {
+  const key = pick(NAMES) + nameSuffix(seed);
   const { call } = sim.get(key);
   const follow = async (problems: AsyncIterable<string | null>): Promise<void> => {
     for await (const problem of problems) report(recorder, key, problem);
