@@ -698,7 +698,7 @@ test("the tools show which objects a busy server owns without entries, and a loo
   expect(server.objects()).not.toContain("asleep");
   do await db.crowd.get((name += "x")).call.add(1);
   while ((await directory.owners(name)).length > 0);
-  await cli(`object delete crowd:${name}`);
+  await cli(`object delete crowd:${name} --yes`);
   expect(await db.crowd.get(name).call.add(5)).toBe(5);
 });
 

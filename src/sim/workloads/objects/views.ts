@@ -26,7 +26,6 @@ import type { SimulationOptions } from "../../simulate.ts";
 import type { Simulation } from "../../testing/types.ts";
 import { anyArguments } from "./any-arguments.ts";
 import { below, pick, sleep } from "./journal.ts";
-import { drawBuckets } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
 
@@ -238,8 +237,7 @@ export function namedViews(options: SimulationOptions): ObjectWorkload<Keyspaces
         },
         { keyspaces: releases[Number(isNext)]! },
       );
-    const serve = (db: Database<Keyspaces>) =>
-      db.sim.serve({ onError: throwUnlessOfKvorum, ...drawBuckets(options.seed) });
+    const serve = (db: Database<Keyspaces>) => db.sim.serve({ onError: throwUnlessOfKvorum });
     const gateways = [
       start("gateway and server", (db) => serve(db).then(() => startGateway(db, isNext))),
       start("gateway", async (db) => startGateway(db, isNext)),

@@ -11,7 +11,6 @@ import { SimulatedRandom } from "../../simulated-random.ts";
 import type { SimulatedProcess, Simulation } from "../../testing/types.ts";
 import { Browser } from "./browser.ts";
 import { below, sleep } from "./journal.ts";
-import { drawBuckets } from "./limits.ts";
 import type { ObjectWorkload } from "./recorder.ts";
 import { drawTraits, Site, TABLE, type TableGateway, tableSchemas } from "./site.ts";
 import { nextRelease, ServedTable, Table } from "./table.ts";
@@ -63,7 +62,7 @@ export function visitors(options: SimulationOptions): ObjectWorkload<Keyspaces> 
         { keyspaces },
       );
     const serve = async (db: Database<Keyspaces>): Promise<void> => {
-      await db.sim.serve({ ...own.serverOptions(), ...drawBuckets(options.seed) });
+      await db.sim.serve(own.serverOptions());
       own.hasNextPages ||= isNext;
     };
     const gateways = [
