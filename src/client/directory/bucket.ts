@@ -14,9 +14,9 @@ const RETRY_MS = 1_000;
 /** Null: nothing but the ordinary requests. */
 type Step = "open" | "register" | "close" | null;
 
-export class Bucket<Holding extends { readonly token: number }> {
-  /** The holdings without an entry, until they have one or are over. */
-  readonly implicit = new Map<string, Holding>();
+export class LeaseBucket {
+  /** The tokens of the keys without an entry, until they have one or are over. */
+  readonly implicit = new Map<string, number>();
   /** Whether the cluster version has buckets, as the last `.acquire` has told. */
   isSupported: boolean;
   /** As the directory has last reported it. Undefined while the lease holds no bucket. */
@@ -79,7 +79,7 @@ export class Bucket<Holding extends { readonly token: number }> {
     if (this.implicit.size > 0 && bucket?.token !== this.#status!.token) return false;
     this.#status = bucket;
     return orders.every(
-      ({ action, key, token }) => action === "release" || token > (this.implicit.get(key)?.token ?? 0),
+      ({ action, key, token }) => action === "release" || token > (this.implicit.get(key) ?? 0),
     );
   }
 
@@ -93,9 +93,9 @@ export class Bucket<Holding extends { readonly token: number }> {
     return (this.#closed = this.#status!.token);
   }
 
-  add(key: string, holding: Holding): void {
+  add(key: string, token: number): void {
     invariant(this.#isOpen, "A key is taken without an entry, and without an open bucket.");
-    this.implicit.set(key, holding);
+    this.implicit.set(key, token);
   }
 
   delete(key: string): void {

@@ -125,7 +125,7 @@ export class Holdings {
       next: null,
       attachment: undefined,
     };
-    if (entry < 0) lease.bucket.add(key, holding);
+    if (entry < 0) lease.bucket.add(key, token);
     this.staying.set(entry, holding);
     this.byUse.add(holding);
     const previous = this.#byKey.get(key);

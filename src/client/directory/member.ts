@@ -210,7 +210,8 @@ export class Member {
       onOrders: ({ status, orders }, obeyed) => {
         // Before the orders, which may give these keys entries that the restore has not seen (BU6).
         if (lease.bucket.isDropping)
-          for (const holding of lease.bucket.implicit.values()) this.holdings.end(holding, "forgotten");
+          for (const key of lease.bucket.implicit.keys())
+            this.holdings.end(this.holdings.find(key)!, "forgotten");
         this.#standing = status;
         this.#orders = [...orders];
         this.#obeyed = obeyed;
@@ -270,7 +271,8 @@ export class Member {
 
   #obey(lease: ServerLease, order: Order): void {
     const { action, key, token, state } = order;
-    const implicit = lease.bucket.implicit.get(key);
+    // A key is taken implicitly only if it has no other holding, so `find` returns that one.
+    const implicit = lease.bucket.implicit.has(key) ? this.holdings.find(key) : undefined;
     if (action === "release") {
       const holding = this.holdings.staying.get(token);
       if (holding !== undefined) this.holdings.end(holding, "moved");

@@ -11,8 +11,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { isTransient } from "../watch/waiting.ts";
-import { Bucket } from "./bucket.ts";
-import type { Holding } from "./holdings.ts";
+import { LeaseBucket } from "./bucket.ts";
 import { PACE_MS, Poller } from "./poller.ts";
 import { type Remote, type Result, RETRY_MS } from "./remote.ts";
 
@@ -71,7 +70,7 @@ export class ServerLease {
   readonly id: number;
   /** True while the receipt of orders is being confirmed, before the listener gets them. */
   confirming = false;
-  readonly bucket: Bucket<Holding>;
+  readonly bucket: LeaseBucket;
   readonly #remote: Remote;
   readonly #times: LeaseTimes;
   readonly #listener: Listener;
@@ -98,7 +97,7 @@ export class ServerLease {
     this.#remote = remote;
     this.#times = times;
     this.#listener = listener;
-    this.bucket = new Bucket(remote.driver.clock, times.implicitAbove ?? Infinity);
+    this.bucket = new LeaseBucket(remote.driver.clock, times.implicitAbove ?? Infinity);
     this.#poller = new Poller(remote, (again) => this.#poll(again));
   }
 

@@ -1,7 +1,7 @@
 /** Replicated and served objects, while nodes and the application's processes fail. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
-import { Bucket } from "../../client/directory/bucket.ts";
+import { LeaseBucket } from "../../client/directory/bucket.ts";
 import { describeReplay } from "../campaign/replay.ts";
 import type { SimulationOptions } from "../simulate.ts";
 import { trySimulationWithApplication } from "../simulate-application.ts";
@@ -48,7 +48,7 @@ const SERVED = [
 
 // With an even seed, the servers make as few entries as they can.
 test.each(SERVED)("%s: the promises hold for objects without entries", async (application) => {
-  const taken = vi.spyOn(Bucket.prototype, "add");
+  const taken = vi.spyOn(LeaseBucket.prototype, "add");
   onTestFinished(() => taken.mockRestore());
   const size = { nodes: 3, clients: 3, shards: 2, duration: 2500 };
   const options: SimulationOptions = { seed: 2, application, workload: "idle", ...size, ...VARIANTS[0]! };

@@ -4,7 +4,7 @@
  */
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Database } from "../../../src/client/connect.ts";
-import { Bucket } from "../../../src/client/directory/bucket.ts";
+import { LeaseBucket } from "../../../src/client/directory/bucket.ts";
 import type { ObjectServer, ServedKeyspace } from "../../../src/entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../src/entries/testing.ts";
 import { below, ON_PURPOSE, pick, sleep } from "../../../src/sim/workloads/objects/journal.ts";
@@ -286,10 +286,10 @@ test.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease())).each(seeds(extent({ gate
     ]);
     await simulate({ nodes: 1, seed }, async ({ connect, spawn, always, heal }) => {
       const seen = new Seen();
-      const { add } = Bucket.prototype;
+      const { add } = LeaseBucket.prototype;
       let takenBesideOld = 0;
-      const spy = vi.spyOn(Bucket.prototype, "add").mockImplementation(function (
-        this: Bucket<never>,
+      const spy = vi.spyOn(LeaseBucket.prototype, "add").mockImplementation(function (
+        this: LeaseBucket,
         ...args
       ) {
         if (seen.hasOldServers) takenBesideOld++;
