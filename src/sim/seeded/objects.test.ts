@@ -50,7 +50,7 @@ const SERVED = [
 test.each(SERVED)("%s: the promises hold for objects without entries", async (application) => {
   const taken = vi.spyOn(LeaseBucket.prototype, "add");
   onTestFinished(() => taken.mockRestore());
-  const size = { nodes: 3, clients: 3, shards: 2, duration: 2500 };
+  const size = { nodes: 3, clients: 3, shards: 2, duration: application === "served-deploys" ? 5000 : 2500 };
   const options: SimulationOptions = { seed: 2, application, workload: "idle", ...size, ...VARIANTS[0]! };
   const { problems } = await trySimulationWithApplication(options);
   expect(problems.length === 0 ? "" : [...problems, describeReplay(options)].join("\n")).toBe("");
