@@ -45,4 +45,5 @@ test.each([
   const flags: string[] = [];
   keepGarbageRoom([], (flag) => flags.push(flag), maxRoomBytes, version).stop();
   expect(flags.includes("--external-memory-accounted-in-global-limit")).toBe(counts);
+  expect(flags.includes("--external-memory-max-growing-factor=5")).toBe(counts);
 });

@@ -24,6 +24,8 @@ const FLAG = "--heap-growing-percent";
  * buffers count as part of the heap instead, which saves a sixth of the CPU for values of 1 KiB.
  */
 const COUNT_BUFFERS = "--external-memory-accounted-in-global-limit";
+/** V8 otherwise lets buffers grow by only 30%, so large values cause several full collections a second. */
+const BUFFERS_GROW_ALIKE = `--external-memory-max-growing-factor=${1 + MAX_PERCENT / 100}`;
 /** The caches are buffers, so counting them needs room for `MIN_PERCENT` of their default sizes. */
 const ROOM_WITH_BUFFERS_BYTES = 3 * ROOM_BYTES;
 
@@ -44,7 +46,7 @@ export function keepGarbageRoom(
 ): { stop(): void } {
   if (given.some((option) => option.replaceAll("_", "-").includes(FLAG))) return { stop: () => undefined };
   const countsBuffers = version.startsWith("26.") && maxRoomBytes >= ROOM_WITH_BUFFERS_BYTES;
-  if (countsBuffers) setFlag(COUNT_BUFFERS);
+  if (countsBuffers) for (const flag of [COUNT_BUFFERS, BUFFERS_GROW_ALIKE]) setFlag(flag);
   const adapt = (): void => {
     const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();
     setFlag(`${FLAG}=${growthPercent(countsBuffers ? heap + buffers : heap, maxRoomBytes)}`);
