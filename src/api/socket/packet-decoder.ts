@@ -1,6 +1,7 @@
 /** Incremental decoding of the packets defined in `packet.ts`. */
 import { CodecError } from "../../core/bytes.ts";
 import { readU32 } from "../../core/encoding/big-endian.ts";
+import { Gatherer } from "../../core/encoding/gatherer.ts";
 import { HEADER_BYTES, PREFACE } from "./packet.ts";
 import { crc32OfPart } from "./platform.ts";
 
@@ -10,49 +11,42 @@ export type PacketLimit = (kind: number) => number | undefined;
 /** False: stop, the connection is being closed. */
 export type PacketSink = (kind: number, body: Uint8Array) => boolean;
 
-/** The memory allocated for a packet before its bytes arrive. */
-const FIRST_ALLOCATION = 64 * 1024;
-/**
- * The full claimed length is allocated once this fraction has arrived: doubling to the end would copy each
- * byte three times.
- */
-const PROVEN_PART = 1 / 32;
-
 /**
  * Cuts a byte stream into packets, however it is chunked. A packet that is whole in a chunk is handed out as
- * a view of the chunk, so chunks must never be reused; one that is spread over several is gathered in a
- * buffer that grows with what has arrived, whatever length the header claims.
+ * a view of the chunk, so chunks must never be reused; one that is spread over several is gathered.
  */
 export class PacketDecoder {
   limit: PacketLimit;
   #prefaceSeen = 0;
-  #held: Uint8Array = new Uint8Array(0);
-  #heldBytes = 0;
-  /** How many bytes `#held` must get before it can be looked at again; meaningful while #heldBytes > 0. */
+  readonly #held = new Gatherer();
+  /** How many bytes `#held` must get before it can be looked at again; meaningful while it has any. */
   #needed = 0;
 
   constructor(limit: PacketLimit) {
     this.limit = limit;
   }
 
+  /** See `Gatherer.room`. */
+  get room(): Uint8Array | null {
+    return this.#held.room;
+  }
+
   /** Throws `CodecError` for what cannot be a packet; the packets before it have been handed out. */
   push(chunk: Uint8Array, sink: PacketSink): void {
+    const held = this.#held;
     let at = this.#skipPreface(chunk);
     while (at < chunk.length) {
-      if (this.#heldBytes > 0) {
-        at += this.#hold(chunk, at);
-        if (this.#heldBytes < this.#needed) return;
-        this.#needed = this.#size(this.#held, 0);
-        if (this.#heldBytes < this.#needed) continue;
-        const packet = this.#held;
-        this.#held = new Uint8Array(0);
-        this.#heldBytes = 0;
-        if (!emit(packet, 0, this.#needed, sink)) return;
+      if (held.length > 0) {
+        at += held.add(chunk, at, this.#needed);
+        if (held.length < this.#needed) continue;
+        this.#needed = this.#size(held.bytes, 0);
+        if (held.length < this.#needed) continue;
+        if (!emit(held.finish(), 0, this.#needed, sink)) return;
       } else {
         const available = chunk.length - at;
         this.#needed = available < HEADER_BYTES ? HEADER_BYTES : this.#size(chunk, at);
         if (available < this.#needed) {
-          this.#hold(chunk, at);
+          held.add(chunk, at, this.#needed);
           return;
         }
         if (!emit(chunk, at, this.#needed, sink)) return;
@@ -81,22 +75,6 @@ export class PacketDecoder {
       throw new CodecError(`a packet of kind ${kind} claims ${length} bytes, over the limit of ${limit}`);
     }
     return HEADER_BYTES + length;
-  }
-
-  /** Copies up to `#needed` bytes into `#held`; returns how many it took. */
-  #hold(chunk: Uint8Array, at: number): number {
-    const taken = Math.min(this.#needed - this.#heldBytes, chunk.length - at);
-    const total = this.#heldBytes + taken;
-    if (total > this.#held.length) {
-      const doubled = Math.min(this.#needed, Math.max(total, this.#held.length * 2, FIRST_ALLOCATION));
-      const room = total >= this.#needed * PROVEN_PART ? this.#needed : doubled;
-      const grown = new Uint8Array(room);
-      grown.set(this.#held.subarray(0, this.#heldBytes));
-      this.#held = grown;
-    }
-    this.#held.set(chunk.subarray(at, at + taken), this.#heldBytes);
-    this.#heldBytes = total;
-    return taken;
   }
 }
 

@@ -40,6 +40,7 @@ export class PeerConnection {
     this.#decoder = new PacketDecoder(limit);
     socket.read({
       onData: (chunk) => this.#receive(chunk),
+      room: () => this.#decoder.room,
       onEnd: () => this.#lose(`the other side closed the connection${this.#heard ? "" : SILENTLY}`),
       onBroken: (reason) => this.#lose(reason),
     });

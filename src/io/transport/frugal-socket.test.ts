@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { type AddressInfo, connect, createServer, Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { frugal } from "./frugal-socket.ts";
+import { Gatherer } from "../../core/encoding/gatherer.ts";
+import { frugal, readInto } from "./frugal-socket.ts";
 
 const closing: (() => void)[] = [];
 afterEach(() => {
@@ -54,6 +55,27 @@ test("data arrives in chunks that later reads do not overwrite, and half-close w
   socket.end("so long");
   await ended(client);
   expect(Buffer.concat(reply).toString()).toBe("so long");
+});
+
+test("most of a large message is read into its final buffer, and its neighbours stay whole", async () => {
+  const { client, socket } = await pair();
+  const sent = [1_000_000, 3, 40_000, 131_072, 131_072, 9000, 70_000].map((length) => randomBytes(length));
+  const gatherer = new Gatherer();
+  const received: Uint8Array[] = [];
+  let inPlace = 0;
+  readInto(socket, () => gatherer.room);
+  socket.on("data", (chunk: Uint8Array) => {
+    if (chunk.buffer === gatherer.bytes.buffer) inPlace += chunk.length;
+    for (let at = 0; at < chunk.length;) {
+      const { length } = sent[received.length]!;
+      at += gatherer.add(chunk, at, length);
+      if (gatherer.length === length) received.push(gatherer.finish());
+    }
+  });
+  client.end(Buffer.concat(sent));
+  await ended(socket);
+  expect(sent.map((each, index) => each.equals(received[index]!))).toEqual(sent.map(() => true));
+  expect(inPlace).toBeGreaterThan(1_000_000);
 });
 
 test("a paused socket reads nothing, which blocks the sender until it is resumed", async () => {

@@ -2,7 +2,8 @@
  * Sockets that read into one shared buffer and emit copies of what has arrived.
  *
  * Node's stream allocates 64 KiB for every read, shrinks it, wraps it, and leaves it to the garbage
- * collector. For requests of a hundred bytes, that is much of a server's work.
+ * collector. For requests of a hundred bytes, that is much of a server's work. The rest of a large message is
+ * not copied, but read into the buffer that its reader names (`readInto`).
  */
 import {
   connect,
@@ -20,7 +21,11 @@ const SLAB_BYTES = 16 * 1024;
 /** Up to this length, the view from which a chunk is copied is kept. */
 const FEW_BYTES = 512;
 
+/** A large message is often followed by another, of which the shared buffer should get little more than its header. */
+const PEEK_BYTES = 8 * 1024;
+
 const shared = new Uint8Array(READ_BYTES);
+const peek = shared.subarray(0, PEEK_BYTES);
 const shortViews = Array.from<Uint8Array | undefined>({ length: FEW_BYTES + 1 });
 const slabs = new Slabs(SLAB_BYTES, SLAB_BYTES / 2);
 
@@ -67,13 +72,31 @@ export function connectFrugally({
   return socket;
 }
 
-const emittingTo = (socket: () => Socket, keepsChunks: boolean): OnReadOpts => ({
-  buffer: shared,
-  callback(length) {
-    socket().emit("data", keepsChunks ? shared.slice(0, length) : copied(length));
-    return true;
-  },
-});
+const ROOM = Symbol("room");
+type Guided = Socket & { [ROOM]?: () => Uint8Array | null };
+
+/**
+ * After each chunk, a frugal socket asks `room` where to read the next one, which is then a view of that place. Null leaves
+ * the choice to the socket. Other sockets do not ask.
+ */
+export function readInto(socket: Guided, room: () => Uint8Array | null): void {
+  socket[ROOM] = room;
+}
+
+function emittingTo(socketOf: () => Guided, keepsChunks: boolean): OnReadOpts {
+  let next: Uint8Array = shared;
+  return {
+    buffer: () => next,
+    callback(length, buffer) {
+      const socket = socketOf();
+      const isShared = buffer === shared || buffer === peek;
+      if (!isShared) socket.emit("data", buffer.subarray(0, length));
+      else socket.emit("data", keepsChunks ? shared.slice(0, length) : copied(length));
+      next = socket[ROOM]?.() ?? (isShared ? shared : peek);
+      return true;
+    },
+  };
+}
 
 /** The first bytes of what was read last. */
 function copied(length: number): Uint8Array {

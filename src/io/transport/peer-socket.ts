@@ -8,6 +8,8 @@ import type { ByteSink } from "../../api/socket/frame-queue.ts";
 export interface SocketReader {
   /** The reader may keep the chunk. */
   onData(chunk: Uint8Array): void;
+  /** Where the socket may read the next chunk, which saves a copy. */
+  room?(): Uint8Array | null;
   /** The other side has closed the connection. */
   onEnd(): void;
   /** The connection has failed, or could not be made. May follow `onEnd` or `destroy`. */

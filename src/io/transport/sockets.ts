@@ -5,7 +5,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import type { Address } from "../../core/world.ts";
 import { describeListenError } from "./address.ts";
 import { DirectWriter } from "../../api/socket/direct-writer.ts";
-import { connectFrugally, frugal } from "./frugal-socket.ts";
+import { connectFrugally, frugal, readInto } from "./frugal-socket.ts";
 import { lookupAnyOf } from "./lookup.ts";
 import type { PeerListener, PeerSocket, PeerSockets, SocketReader } from "./peer-socket.ts";
 
@@ -80,6 +80,7 @@ export class NodeSocket implements PeerSocket {
 
   read(reader: SocketReader): void {
     this.#reader = reader;
+    readInto(this.#socket, () => reader.room?.() ?? null);
     // Plain Uint8Arrays from here on: a Buffer's `slice` shares memory, and those who keep frames expect a
     // copy.
     this.#socket.on("data", (chunk: Uint8Array) =>

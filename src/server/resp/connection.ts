@@ -16,6 +16,7 @@ import type { Consistency } from "../../core/replication/replications.ts";
 import type { Socket } from "node:net";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
+import { readInto } from "../../io/transport/frugal-socket.ts";
 import type { Access as Rights } from "../security/access.ts";
 import type { Principal } from "../security/security.ts";
 import { ARGUMENT_OVERHEAD, MANY_VALUES, MAX_VALUES } from "../options/heap.ts";
@@ -188,6 +189,7 @@ export class RespConnection implements MultiClient {
     this.#window = new Window(server.options.maxPipelinedBytes, () => this.outputBytes, server.shared.load);
     this.order = new CommandOrder(this.#window);
     socket.on("data", (chunk: Buffer) => this.#onData(chunk));
+    readInto(socket, () => this.#parser.room);
     // Flush even if no reply is ready: the drained bytes make room for waiting commands.
     socket.on("drain", () => this.flush());
     socket.on("end", () => this.#onEnd());

@@ -3,10 +3,11 @@
  * `networking.c` (RESP2 and RESP3 requests are identical). It takes chunks as the socket delivers them, split
  * at any byte.
  *
- * An argument that lies within one chunk is a view of it. One that spans chunks is assembled once, when its
- * last byte arrives. Every length is checked before memory is held for it.
+ * An argument that lies within one chunk is a view of it. One that spans chunks is gathered in a buffer of
+ * its own. Every length is checked before memory is held for it.
  */
 import { binaryString } from "../../core/bytes.ts";
+import { Gatherer } from "../../core/encoding/gatherer.ts";
 import { concat } from "../../core/encoding/pieces.ts";
 import type { Failure } from "../../core/reply.ts";
 import { ARGUMENT_OVERHEAD, MANY_VALUES } from "../options/heap.ts";
@@ -90,7 +91,7 @@ export class RequestParser {
 
   /** Remaining bytes, including CR LF, of an argument that spans chunks; 0 if there is none. */
   #missing = 0;
-  #parts: Uint8Array[] = [];
+  readonly #argument = new Gatherer();
 
   /** The start of a header line that is cut by the end of a chunk. */
   #carry: Uint8Array = EMPTY;
@@ -114,11 +115,16 @@ export class RequestParser {
     );
   }
 
+  /** See `Gatherer.room`. */
+  get room(): Uint8Array | null {
+    return this.#argument.room;
+  }
+
   /** From now on everything is ignored, also the rest of the chunk being read. */
   stop(): void {
     this.#stopped = true;
     this.#args = null;
-    this.#parts = [];
+    this.#argument.finish();
     this.#inline = [];
   }
 
@@ -131,7 +137,7 @@ export class RequestParser {
     try {
       let at = 0;
       if (this.#missing > 0) {
-        at = this.#resumeBulk(chunk);
+        at = this.#resumeBulk(chunk, 0);
         if (this.#missing > 0) return;
       } else if (this.#inlineBytes > 0) {
         at = this.#readInline(chunk, 0);
@@ -199,8 +205,8 @@ export class RequestParser {
       const bulkEnd = at + length;
       if (bulkEnd + 2 > end) {
         if (nameHere) this.#name = chunk.slice(nameStart, nameEnd);
-        this.#missing = bulkEnd + 2 - end;
-        this.#parts = this.#oversized === null ? [chunk.subarray(at)] : [];
+        this.#missing = length + 2;
+        this.#resumeBulk(chunk, at);
         return;
       }
       if (chunk[bulkEnd] !== CR || chunk[bulkEnd + 1] !== LF) throw unterminated();
@@ -256,25 +262,22 @@ export class RequestParser {
   #oversize(reason: string): void {
     this.#oversized ??= reason;
     this.#args = null;
-    this.#parts = [];
     this.#commandBytes = 0;
   }
 
-  /** The rest of an argument that began in an earlier chunk. Gives the place behind it. */
-  #resumeBulk(chunk: Uint8Array): number {
-    const taken = Math.min(chunk.length, this.#missing);
-    this.#missing -= taken;
-    // A skipped argument keeps only what its CR LF may lie in.
-    if (this.#oversized === null) this.#parts.push(chunk.subarray(0, taken));
-    else this.#parts = [...this.#parts.slice(-1), chunk.subarray(Math.max(0, taken - 2), taken)];
-    if (this.#missing > 0) return taken;
+  /** Takes a part of an argument that spans chunks. Returns the place behind it. */
+  #resumeBulk(chunk: Uint8Array, from: number): number {
+    const argument = this.#argument;
+    const to = Math.min(chunk.length, from + this.#missing);
+    // Of a skipped argument, only the CR LF is kept.
+    const skipped = this.#oversized === null ? 0 : Math.max(0, this.#missing - 2);
+    if (from + skipped < to) argument.add(chunk, from + skipped, argument.length + this.#missing - skipped);
+    this.#missing -= to - from;
+    if (this.#missing > 0) return to;
 
-    const whole = concat(this.#parts);
-    this.#parts = [];
+    const whole = argument.finish();
     const length = whole.length - 2;
-    if (this.#oversized === null || length >= 0) {
-      if (whole[length] !== CR || whole[length + 1] !== LF) throw unterminated();
-    }
+    if (whole[length] !== CR || whole[length + 1] !== LF) throw unterminated();
     if (this.#oversized === null) {
       const bulk = whole.subarray(0, length);
       if (this.#name === null) this.#name = bulk;
@@ -284,7 +287,7 @@ export class RequestParser {
       const name = this.#name ?? EMPTY;
       this.#complete(name, 0, name.length);
     }
-    return taken;
+    return to;
   }
 
   /**
