@@ -3,7 +3,7 @@
  * would do instead. Kvorum has three nodes, and this process is caller and server. Each result is checked.
  *
  *   node bench/cold-objects.mjs [--only loaded,plain,key,cold,postgres] [--rounds 3] [--seconds 5] [--callers 64]
- *     [--port 24500] [--profile FOLDER]
+ *     [--rate 100] [--port 24500] [--profile FOLDER]
  *
  *   loaded     a call of one of 1,000 objects in memory
  *   plain      a write of a key
@@ -13,12 +13,13 @@
  *
  * `CPU` is that of the store and of this process, and includes the unloading. `p50` is that of a lone caller. The loads
  * share their processes, so only the first one's time to full speed is that of a new cluster.
+ * With `--rate`, so many calls begin each second, which then share no batches, and `CPU` includes the idle work.
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { connect, register, served } from "../dist/entries/client.js";
 import { Cluster, profileFlags } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
-import { forEachBelow, randomBelow, repeatFor, TEXT, untilUnloaded } from "./lib/objects/load.mjs";
+import { forEachBelow, randomBelow, repeatAt, repeatFor, TEXT, untilUnloaded } from "./lib/objects/load.mjs";
 import { startPostgres } from "./lib/postgres.mjs";
 import { inTurns } from "./lib/rounds.mjs";
 import { IS_SMOKE, unlessSmoke } from "./lib/smoke.mjs";
@@ -40,6 +41,7 @@ const flags = readFlags({
   rounds: 3,
   seconds: ROUND_SECONDS,
   callers: 64,
+  rate: 0,
   port: 24500,
   profile: undefined,
 });
@@ -142,21 +144,37 @@ async function cpuOf({ cpu }) {
 }
 
 /** @param {Load} load */
-async function measure(load) {
-  await untilUnloaded(coldServer);
+async function atFullSpeed(load) {
   const before = await cpuOf(load);
   const { calls, seconds } = await repeatFor(flags.seconds, flags.callers, load.call);
   if (!IS_SMOKE && calls > (load.maxCalls?.() ?? Infinity))
     throw new Error("A turn has used up the unloaded objects. Choose fewer --seconds.");
   await untilUnloaded(coldServer);
-  const cpu = ((await cpuOf(load)) - before) / calls;
+  return { rate: calls / seconds, cpu: ((await cpuOf(load)) - before) / calls };
+}
+
+/**
+ * Measures once objects unload as fast as they wake. A wait for the last ones would add its idle work.
+ * @param {Load} load
+ */
+async function atRate(load) {
+  await repeatAt(flags.rate, (3 * IDLE_MS) / 1000, load.call);
+  const before = await cpuOf(load);
+  const { calls, seconds } = await repeatAt(flags.rate, flags.seconds, load.call);
+  return { rate: calls / seconds, cpu: ((await cpuOf(load)) - before) / calls };
+}
+
+/** @param {Load} load */
+async function measure(load) {
+  await untilUnloaded(coldServer);
+  const { rate, cpu } = await (flags.rate > 0 ? atRate(load) : atFullSpeed(load));
   const latencies = [];
   while (latencies.length < LONE_CALLS) {
     const began = performance.now();
     await load.call();
     latencies.push(1000 * (performance.now() - began));
   }
-  return { rate: calls / seconds, cpu, p50: median(latencies) };
+  return { rate, cpu, p50: median(latencies) };
 }
 
 const chosen = chosenNames(Object.keys(LOADS), flags.only);

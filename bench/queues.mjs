@@ -2,11 +2,12 @@
  * Kvorum's queue and BullMQ, in turns. Producer and worker are this process, with a connection each. Jobs have 100
  * bytes, and handlers do nothing. For each job that is completed, another is added, so that `--depth` jobs remain.
  *
- *   node bench/queues.mjs [--only bullmq,bullmq3,3] [--rounds 3] [--seconds 5] [--concurrency 64] [--depth 200]
+ *   node bench/queues.mjs [--only bullmq,bullmq-wait,bullmq3,3] [--rounds 3] [--seconds 5] [--concurrency 64] [--depth 200]
  *     [--commit] [--baseline DIST] [--port 24100] [--profile FOLDER]
  *
- * `bullmq` runs on one Redis with `appendfsync always`, `bullmq3` on three nodes of Kvorum, and `3` is Kvorum's queue
- * on three nodes. With `--commit`, Kvorum's handlers call `job.commit` with a write to another shard.
+ * `bullmq` runs on one Redis with `appendfsync always`, and `bullmq-wait` on one that also has two replicas, with `WAIT 1`
+ * for each batch of completed jobs. `bullmq3` runs on three nodes of Kvorum, and `3` is Kvorum's queue on three nodes.
+ * With `--commit`, Kvorum's handlers call `job.commit` with a write to another shard.
  * `--baseline` first runs each part of Kvorum on the nodes of another build, and compares their CPU too.
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
@@ -21,7 +22,7 @@ import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 /** @import { JobStore, Jobs, Handler } from "./lib/job-queues.mjs" */
 
 const flags = readFlags({
-  only: "bullmq,bullmq3,3",
+  only: "bullmq,bullmq-wait,bullmq3,3",
   rounds: 3,
   seconds: ROUND_SECONDS,
   concurrency: 64,
@@ -64,13 +65,19 @@ async function work({ jobs, cpu }, seconds = flags.seconds) {
 const stores = [];
 let port = flags.port;
 for (const part of flags.only.split(",")) {
-  if (!/^(bullmq[1-9]?|[1-9])$/.test(part))
-    throw new Error(`--only takes bullmq, bullmq1 to bullmq9 and numbers of nodes, not "${part}".`);
-  const nodes = Number(part.replace("bullmq", ""));
+  if (!/^(bullmq([1-9]|-wait)?|[1-9])$/.test(part))
+    throw new Error(
+      `--only takes bullmq, bullmq-wait, bullmq1 to bullmq9 and numbers of nodes, not "${part}".`,
+    );
+  const nodes = Number(part.replace(/bullmq(-wait)?/, ""));
   const start = part.startsWith("bullmq") ? startBullmq : startKvorum;
   const builds = flags.baseline && nodes > 0 ? [{ dist: resolvePath(flags.baseline) }, {}] : [{}];
   for (const build of builds) {
-    const started = await start(nodes, port, { ...build, nodeFlags: profileFlags(flags.profile) });
+    const started = await start(nodes, port, {
+      ...build,
+      waits: part === "bullmq-wait",
+      nodeFlags: profileFlags(flags.profile),
+    });
     port += 10 * Math.max(1, nodes);
     const store = { ...started, jobs: started.open("jobs") };
     for (let left = flags.depth; left > 0; left -= BATCH)

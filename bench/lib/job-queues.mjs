@@ -4,14 +4,15 @@
  */
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import { Redis } from "ioredis";
 import { connect, counter, queue } from "../../dist/entries/client.js";
 import { ensureInstalled, ROOT } from "../../scripts/ensure.mjs";
 import { Cluster, sleep } from "./cluster.mjs";
-import { versionOf } from "./peers.mjs";
+import { PEERS, versionOf } from "./peers.mjs";
 import { Processes } from "./processes.mjs";
 
 /**
- * @typedef {{ title: string, port: number, cpu(): number, stop(): Promise<void> }} Server
+ * @typedef {{ title: string, port: number, cpu(): number, replicated?(): Promise<unknown>, stop(): Promise<void> }} Server
  * @typedef {Record<string, string | number>} Data
  * @typedef {(data: Data, commit?: () => Promise<unknown>) => unknown} Handler `commit` completes the job with an
  *   increment.
@@ -36,7 +37,7 @@ import { Processes } from "./processes.mjs";
  *   Worker
  */
 
-/** @typedef {{ nodeFlags: string[], dist?: string }} Build */
+/** @typedef {{ nodeFlags: string[], dist?: string, waits?: boolean }} Build */
 
 const HOST = "127.0.0.1";
 
@@ -109,6 +110,38 @@ export async function startRedis(port) {
   return { title: `Redis ${versionOf("redis")}`, port, cpu: () => redis.cpu(), stop: () => redis.stop() };
 }
 
+/**
+ * Redis with two replicas. `replicated` resolves once a replica has all earlier writes. Its callers share a `WAIT`.
+ * @type {(port: number) => Promise<Server>}
+ */
+async function startReplicatedRedis(port) {
+  const servers = new Processes();
+  servers.start((directory) => PEERS.redis.commands(directory, port));
+  // The client reconnects until the primary listens.
+  const redis = new Redis(port, HOST).on("error", () => undefined);
+  /** `WAIT` covers the connection's own last write, and thereby all before it. */
+  const wait = (replicas = 1) => Promise.all([redis.incr("barrier"), redis.wait(replicas, 0)]);
+  await wait(2);
+  /** @type {Promise<unknown>} */
+  let last = Promise.resolve();
+  /** @type {Promise<unknown> | null} */
+  let next = null;
+  return {
+    title: `Redis ${versionOf("redis")}, two replicas and \`WAIT 1\``,
+    port,
+    cpu: () => servers.cpu(),
+    replicated: () =>
+      (next ??= last = last.then(() => {
+        next = null;
+        return wait();
+      })),
+    async stop() {
+      await redis.quit();
+      await servers.stop();
+    },
+  };
+}
+
 /** A `require` for the packages of test/redis/ecosystem, which are installed if they are missing. */
 export function ecosystemPackages() {
   const root = join(ROOT, "test/redis/ecosystem");
@@ -117,14 +150,17 @@ export function ecosystemPackages() {
 }
 
 /**
- * On `nodes` nodes of Kvorum, or with 0 on Redis.
+ * On `nodes` nodes of Kvorum, or with 0 on Redis. With `waits`, that has replicas, and a job counts once one of them has it.
  * @type {(nodes: number, port: number, build: Build) => Promise<JobStore>}
  */
 export async function startBullmq(nodes, port, build) {
   const require = ecosystemPackages();
   /** @type {Bullmq} */
   const { Queue, Worker } = require("bullmq");
-  const server = await (nodes === 0 ? startRedis(port) : startNodes(nodes, port, build));
+  const startPeer = build.waits ? startReplicatedRedis : startRedis;
+  /** @type {Server} */
+  const server = await (nodes === 0 ? startPeer(port) : startNodes(nodes, port, build));
+  const { replicated } = server;
   const connection = { host: HOST, port: server.port };
   /** @type {BullQueue[]} */
   const queues = [];
@@ -143,8 +179,10 @@ export async function startBullmq(nodes, port, build) {
             concurrency,
             removeOnComplete: { age: 300 },
           });
-          worker.on("completed", completed).on("error", fail);
-          return () => worker.close();
+          worker
+            .on("completed", replicated ? () => replicated().then(completed) : completed)
+            .on("error", fail);
+          return () => worker.close().then(replicated);
         },
       };
     },

@@ -33,6 +33,17 @@ export async function repeatFor(seconds, callers, call) {
 }
 
 /**
+ * Begins `rate` calls a second, whether or not the earlier ones have ended.
+ * @type {(rate: number, seconds: number, call: () => Promise<unknown>) => Run}
+ */
+export async function repeatAt(rate, seconds, call) {
+  const began = performance.now();
+  const calls = Math.ceil(rate * seconds);
+  await Promise.all(Array.from({ length: calls }, (_, i) => sleep((1000 * i) / rate).then(call)));
+  return { calls, seconds: (performance.now() - began) / 1000 };
+}
+
+/**
  * Runs `call` once for each number below `count`, from `callers` loops.
  * @type {(count: number, callers: number, call: (i: number) => Promise<unknown>) => Run}
  */

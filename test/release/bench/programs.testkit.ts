@@ -54,6 +54,11 @@ export const RUNS = {
       prints: /read and write a key \| \d[^]*an unloaded object \| \d/,
     },
     {
+      command:
+        "cold-objects.mjs --smoke --only cold --rate 100 --rounds 1 --seconds 0.05 --callers 4 --port PORT",
+      prints: /an unloaded object \| \d/,
+    },
+    {
       command: "busy-day.mjs --smoke --users 20 --servers 1 --loaded --only loop,messages,flood --port PORT",
       prints: /loop +\d[^]*messages +\d[^]*flood +\d/,
     },
@@ -108,6 +113,10 @@ export const RUNS = {
       command:
         "builds.mjs dist dist --smoke --rounds 1 --seconds 0.05 --warm 0 --shards 1 --only beside --port PORT",
       prints: /reads beside writes.*\ndist +\d/,
+    },
+    {
+      command: "features.mjs dist dist --smoke --rounds 1 --seconds 0.02 --callers 2 --port PORT",
+      prints: /set a key \| \d[^]*HTTP: GET of 10 KB \| \d/,
     },
     {
       command: "cold-data.mjs dist --smoke --keys 500 --rounds 1 --seconds 0.05 --only list --port PORT",
