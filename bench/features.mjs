@@ -36,6 +36,8 @@ if (flags.positionals.length !== 2) {
   console.error("Name two dist folders: node bench/features.mjs OLD/dist NEW/dist");
   process.exit(2);
 }
+/** Too few for a figure to publish, but enough to show where a profile is due. */
+const WARM_UP_TURNS = 2;
 const KEYS = unlessSmoke(500, 4);
 const ROWS = Array.from({ length: 200 }, (_, id) => ({
   id,
@@ -188,7 +190,7 @@ for (const name of chosenNames(Object.keys(LOADS), flags.only)) {
   const { fill, step } = LOADS[name];
   for (const build of builds) {
     if (fill !== undefined) await forEachBelow(KEYS, flags.callers, (i) => fill(build, `k${i}`));
-    await measure(build, step);
+    await repeatFor(WARM_UP_TURNS * flags.seconds, flags.callers, () => step(build));
   }
   const [old, now] = await inTurns(flags.rounds, builds, (build) => measure(build, step));
   rows.push([name, ratioOf(now, old, "rate"), ratioOf(now, old, "cpu"), spreadOf(now, "cpu", figure)]);
