@@ -1,13 +1,19 @@
 import { LARGE_PAYLOAD_BYTES } from "../bytes.ts";
 
 const EMPTY = new Uint8Array(0);
-/** The whole length is allocated once this part has arrived. Doubling to the end would copy each byte three times. */
+/** The whole length is allocated no sooner than this part has arrived. Doubling to the end would copy each byte three times. */
 const PROVEN_PART = 1 / 32;
 
 /** Joins the chunks of a message in one buffer, which grows with what has arrived, whatever length the sender claims. */
 export class Gatherer {
   #bytes: Uint8Array = EMPTY;
   #length = 0;
+  readonly #advanceBytes: number;
+
+  /** The buffer exceeds twice the gathered bytes by at most `advanceBytes`, which bounds what a stalled sender holds. */
+  constructor(advanceBytes = Infinity) {
+    this.#advanceBytes = advanceBytes;
+  }
 
   /** The bytes gathered so far. */
   get length(): number {
@@ -31,7 +37,8 @@ export class Gatherer {
     const taken = Math.min(needed - this.#length, chunk.length - at);
     const total = this.#length + taken;
     if (total > this.#bytes.length) {
-      const grown = new Uint8Array(total >= needed * PROVEN_PART ? needed : 2 * total);
+      const isProven = needed <= Math.min(total / PROVEN_PART, 2 * total + this.#advanceBytes);
+      const grown = new Uint8Array(isProven ? needed : 2 * total);
       grown.set(this.#bytes.subarray(0, this.#length));
       this.#bytes = grown;
     }

@@ -152,6 +152,13 @@ describe("the parser", () => {
     expect(parser.buffered).toBeLessThan(500);
   });
 
+  test("a client that stalls in a large argument holds twice what it has sent, and all of that counts", () => {
+    const { parser } = newParser({ maxBulkBytes: 16 << 20, maxCommandBytes: 64 << 20 });
+    parser.feed(bytes(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${4 << 20}\r\n${"x".repeat(250_000)}`));
+    expect(parser.room!.buffer.byteLength).toBe(500_000);
+    expect(parser.buffered).toBeGreaterThan(500_000);
+  });
+
   test("a large argument in many small chunks is put together once", () => {
     const value = Buffer.alloc(8 << 20, 0x61);
     const { commands, parser } = newParser({ maxBulkBytes: 16 << 20, maxCommandBytes: 64 << 20 });

@@ -45,6 +45,9 @@ const MAX_SKIPPED_BULK = 512 * 1024 * 1024;
 /** A sign and the digits of any length we accept, with room to spare: a longer line holds no such number. */
 const MAX_HEADER_BYTES = 24;
 
+/** Enough to read a usual large value into its final buffer. Thousands of clients may stall in the middle of one. */
+const ADVANCE_BYTES = 128 * 1024;
+
 const CR = 13;
 const LF = 10;
 const STAR = 42;
@@ -91,7 +94,7 @@ export class RequestParser {
 
   /** Remaining bytes, including CR LF, of an argument that spans chunks; 0 if there is none. */
   #missing = 0;
-  readonly #argument = new Gatherer();
+  readonly #argument = new Gatherer(ADVANCE_BYTES);
 
   /** The start of a header line that is cut by the end of a chunk. */
   #carry: Uint8Array = EMPTY;
@@ -110,9 +113,9 @@ export class RequestParser {
   /** Bytes held for a command that is not complete yet, and reserved for the arguments that it has announced. */
   get buffered(): number {
     const announced = this.#oversized === null ? this.#remaining * ARGUMENT_OVERHEAD : 0;
-    return (
-      announced + Math.max(0, this.#commandBytes - this.#missing) + this.#inlineBytes + this.#carry.length
-    );
+    const spare = this.#argument.bytes.length - this.#argument.length;
+    const arrived = Math.max(0, this.#commandBytes - this.#missing);
+    return announced + spare + arrived + this.#inlineBytes + this.#carry.length;
   }
 
   /** See `Gatherer.room`. */
