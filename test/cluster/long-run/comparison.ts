@@ -6,6 +6,7 @@ const MiB = 2 ** 20;
 const ALLOWED_RISE = 0.1;
 /** Sockets take and return buffers of 64 KiB, and one of them is a tenth of all that an object server has. */
 const ALLOWED_BUFFERS_MIB = (4 * 64) / 1024;
+const CPU = "CPU ms per action";
 
 export interface Row {
   readonly figure: string;
@@ -30,7 +31,7 @@ function figuresOf(process: string, samples: readonly Counts[]): Counts {
     "live buffers MiB": meanOf("buffers") / MiB,
     "open files": meanOf("descriptors"),
     "disk MiB": mean(answered.map((sample) => diskBytes(process, sample)).filter((bytes) => bytes > 0)) / MiB,
-    "CPU ms per action": rise(`${process} cpuUs`) / 1000 / rise("actions"),
+    [CPU]: rise(`${process} cpuUs`) / 1000 / rise("actions"),
   };
 }
 
@@ -39,8 +40,19 @@ const diskBytes = (process: string, sample: Counts): number =>
     Object.entries(sample).flatMap(([name, bytes]) => (name.startsWith(`${process} bytes in `) ? bytes : [])),
   );
 
-const allowedRise = (name: string, before: number): number =>
-  Math.max(before * ALLOWED_RISE, name === "live buffers MiB" ? ALLOWED_BUFFERS_MIB : 0);
+/** Work moves with leaderships and objects, so the CPU time of processes of one kind, such as `s1` and `s2`, is added up. */
+function figuresOfAll(processes: readonly string[], samples: readonly Counts[]): Counts {
+  const all: Counts = {};
+  for (const process of processes)
+    for (const [name, value] of Object.entries(figuresOf(process, samples))) {
+      const figure = `${name === CPU ? process.replace(/\d+$/, "*") : process} ${name}`;
+      all[figure] = (all[figure] ?? 0) + value;
+    }
+  return all;
+}
+
+const allowedRise = (figure: string, before: number): number =>
+  Math.max(before * ALLOWED_RISE, figure.endsWith("live buffers MiB") ? ALLOWED_BUFFERS_MIB : 0);
 
 export function compare(
   samples: readonly Counts[],
@@ -50,18 +62,16 @@ export function compare(
 ): Row[] {
   const periodFrom = (fromMs: number): Counts[] =>
     samples.filter(({ dueMs }) => dueMs! >= fromMs && dueMs! <= fromMs + periodMs);
-  return processes.flatMap((process) => {
-    const [second, last] = [periodMs, endMs - periodMs].map((fromMs) =>
-      figuresOf(process, periodFrom(fromMs)),
-    );
-    return Object.entries(second!)
-      .filter(([, value]) => !Number.isNaN(value))
-      .map(([name, before]) => ({
-        figure: `${process} ${name}`,
-        second: before,
-        last: last![name]!,
-        // A figure that is missing at the end has not been shown to level off.
-        hasGrown: !(last![name]! <= before + allowedRise(name, before)),
-      }));
-  });
+  const [second, last] = [periodMs, endMs - periodMs].map((fromMs) =>
+    figuresOfAll(processes, periodFrom(fromMs)),
+  );
+  return Object.entries(second!)
+    .filter(([, value]) => !Number.isNaN(value))
+    .map(([figure, before]) => ({
+      figure,
+      second: before,
+      last: last![figure]!,
+      // A figure that is missing at the end has not been shown to level off.
+      hasGrown: !(last![figure]! <= before + allowedRise(figure, before)),
+    }));
 }
