@@ -4,7 +4,8 @@ import { v8FlagsFor } from "./v8-tuning.ts";
 
 test("V8's flags from the command line are left alone, in any spelling", () => {
   const given = [
-    "--invocation_count_for_turbofan=1",
+    "--retain_maps_for_n_gc=1",
+    "--flush-bytecode",
     "--allocation-site-pretenuring",
     "--noparallel-scavenge",
   ];

@@ -18,8 +18,11 @@ const FOR_SCRIPTS = [
  */
 const NO_PRETENURING = "--no-allocation-site-pretenuring";
 
-/** Code that runs once for each batch, or is as long as a script, reaches V8's own 3,000 only after a minute of load. */
-const OPTIMISE_EARLY = "--invocation-count-for-turbofan=500";
+/**
+ * V8 measures the age of code and of object shapes in full collections. Large values cause one each second, so it would keep
+ * dropping and compiling again what runs only for each flush or segment.
+ */
+const KEEP_CODE = ["--no-flush-bytecode", "--retain-maps-for-n-gc=20"];
 
 /** With so few cores, helper threads cost CPU and do not shorten a collection of the young generation. */
 const FEW_CORES = 2;
@@ -27,7 +30,7 @@ const FEW_CORES = 2;
 function tunedFlags(version: string, cores: number, workload: Workload): readonly string[] {
   if (!version.startsWith("26.")) return [];
   return [
-    OPTIMISE_EARLY,
+    ...KEEP_CODE,
     NO_PRETENURING,
     ...(cores > FEW_CORES ? [] : ["--no-parallel-scavenge"]),
     ...(workload === "scripts" ? FOR_SCRIPTS : []),
