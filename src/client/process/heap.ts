@@ -20,7 +20,18 @@ interface Space {
   readonly space_used_size: number;
 }
 
-const usedOf = (space: Space): number => space.space_used_size;
+/** A server asks several times for each object that it loads, and the heap grows little in so short a time. */
+const READING_MS = 1;
+
+function sizesOf(spaces: readonly Space[]): { used: number; reserved: number } {
+  const sizes = { used: 0, reserved: 0 };
+  for (const space of spaces) {
+    const isYoung = space.space_name.startsWith("new_");
+    if (!isYoung) sizes.used += space.space_used_size;
+    sizes.reserved += isYoung ? space.space_used_size : space.space_size;
+  }
+  return sizes;
+}
 
 interface V8 {
   getHeapStatistics(): { heap_size_limit: number };
@@ -28,6 +39,7 @@ interface V8 {
 }
 
 interface PerfHooks {
+  readonly performance: { now(): number };
   readonly constants: { NODE_PERFORMANCE_GC_MAJOR: number };
   readonly PerformanceObserver: {
     readonly supportedEntryTypes?: readonly string[];
@@ -47,20 +59,24 @@ export function processHeap(): Heap | undefined {
   const v8 = builtin("node:v8") as V8;
   const { env, execArgv } = builtin("node:process") as { env: Record<string, string>; execArgv: string[] };
   const worker = builtin("node:worker_threads") as { resourceLimits?: { maxOldGenerationSizeMb?: number } };
-  const sumOf = (ofOld: (space: Space) => number, ofYoung: (space: Space) => number): number =>
-    v8
-      .getHeapSpaceStatistics()
-      .reduce((sum, space) => sum + (space.space_name.startsWith("new_") ? ofYoung : ofOld)(space), 0);
+  let sizes = { used: 0, reserved: 0 };
+  let readAt = -Infinity;
+  const read = (): typeof sizes => {
+    const now = hooks.performance.now();
+    if (now - readAt >= READING_MS) [sizes, readAt] = [sizesOf(v8.getHeapSpaceStatistics()), now];
+    return sizes;
+  };
   return (found = {
     limit: oldGenerationLimit(
       v8.getHeapStatistics().heap_size_limit,
       [env["NODE_OPTIONS"], ...execArgv].join(" "),
       worker.resourceLimits?.maxOldGenerationSizeMb,
     ),
-    used: () => sumOf(usedOf, () => 0),
-    reserved: () => sumOf((space) => space.space_size, usedOf),
+    used: () => read().used,
+    reserved: () => read().reserved,
     onCollected(listener) {
       const observer = new hooks.PerformanceObserver((list) => {
+        readAt = -Infinity;
         if (list.getEntries().some(({ detail }) => detail.kind === hooks.constants.NODE_PERFORMANCE_GC_MAJOR))
           listener();
       });
