@@ -113,8 +113,12 @@ test.for(["running", "stopped"])(
     await until(async () => ballast() === 20 * MIB, "the ballast");
     const keys = Array.from({ length: 20 }, (_, i) => `large-${i}`);
     for (const key of keys) await redis.setrange(key, 2 * MIB, "x");
-    if (state === "stopped") await node.signal("SIGTERM");
+    // Deleting frees only what is on the disk, and writes resume only above the reserve.
+    await until(async () => (await node.status())?.storage.overlayBytes === 0, "all to be stored");
+    // A node that ran meanwhile could remove its ballast, whose room the filler would then take too.
+    await node.signal(state === "stopped" ? "SIGTERM" : "SIGSTOP");
     fillVolume();
+    if (state === "running") await node.signal("SIGCONT");
     cluster.start();
     await until(
       async () => (await problem()) === "disk-full" && redis.status === "ready",
