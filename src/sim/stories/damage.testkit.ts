@@ -65,6 +65,10 @@ function tellStillNeeded(story: Story): readonly string[] {
   loseRecord(story, group, 0.5);
   if (!compare(story, group).includes("n2")) return ["n2 lacks a key, and was not found to differ"];
   story.pass(5000);
+  // The answers alone would not show this, since the key that it lacks is closed.
+  const { replicas } = story.host("n2").node!.status();
+  if (replicas.find((each) => each.group === group)?.role !== "failed")
+    return ["n2 is known to be wrong, and its replica still serves"];
   const answers = Array.from({ length: KEYS }, (_, i) =>
     story.do("n2", `get users:${i}`, { consistency: "stale" }),
   );
