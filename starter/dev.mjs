@@ -27,6 +27,8 @@ const report = (error) => console.error(error?.plugin ? error.message : error);
 
 let node;
 let server;
+/** Any free one at first, and the same after a reset, so that an open console goes on. */
+let consolePort = 0;
 let steps = Promise.resolve();
 /** One at a time. After a failure, such as a syntax error, the last server that worked goes on. */
 function enqueue(step) {
@@ -34,9 +36,11 @@ function enqueue(step) {
 }
 
 async function stop() {
-  await server?.stop({ timeout: 0 }).catch(report);
+  const old = server;
+  server = undefined;
+  await old?.stop({ timeout: 0 }).catch(report);
   await node?.close();
-  server = node = undefined;
+  node = undefined;
 }
 
 async function load() {
@@ -46,7 +50,8 @@ async function load() {
     console.log("deleted the data");
   }
   if (!KVORUM_URL && !node) {
-    node = await createNode({ dataDir: DATA, httpPort: 0 });
+    node = await createNode({ dataDir: DATA, httpPort: consolePort });
+    consolePort = Number(node.addresses.http.split(":").at(-1));
     console.log(`console: http://${node.addresses.http}/#/objects`);
   }
   const { runner } = vite.environments.ssr;
@@ -58,15 +63,18 @@ async function load() {
   console.log(old ? "reloaded the server" : `page:    http://${HOST}:${front.address().port}`);
 }
 
-/** Keeps the port open across reloads, during which requests wait. */
+/**
+ * Keeps the port open across reloads. Requests wait only while there is no server, since a reload ends only when the
+ * pages have reached the new one.
+ */
 const front = createServer(async (request, response) => {
-  await steps;
+  if (!server) await steps;
   if (server) server.http.emit("request", request, response);
   else response.writeHead(503).end("The server has not started. The terminal says why.");
 }).on("upgrade", async (request, socket, head) => {
   if (request.headers["sec-websocket-protocol"]?.startsWith("vite-")) return;
   socket.on("error", () => socket.destroy());
-  await steps;
+  if (!server) await steps;
   if (!server?.http.emit("upgrade", request, socket, head)) socket.destroy();
 });
 

@@ -127,6 +127,7 @@ test
     expect(await ada.getByLabel("Another option").inputValue()).toBe("Soup");
     await npm("run", "reset");
     await button(ada, "Ramen 0").waitFor();
+    expect((await fetch(consoleUrl)).status).toBe(200);
     // Vite's client would reload these pages from whichever server has the port next.
     for (const tab of [ada, bob]) await tab.goto("about:blank");
     expect(await dev.stop()).toBe(0);
