@@ -5,6 +5,7 @@
  * examples/.kvorum/NAME.
  */
 import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
@@ -39,11 +40,11 @@ if (spawnSync(...tsc, { cwd: ROOT, stdio: "inherit" }).status !== 0)
 /** @type {import("node:child_process").ChildProcess[]} */
 const children = [];
 let ending = false;
-process.on("SIGTERM", () => end());
+for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, () => end());
 process.on("SIGINT", () => {
   // On Windows, Ctrl-C has reached the children too, and `kill` would cut their graceful stop short.
   if (process.platform === "win32") children.length = 0;
-  end();
+  void end();
 });
 
 // An example with a cluster of its own starts it itself.
@@ -104,7 +105,7 @@ async function startCluster() {
   let ended = false;
   cluster.on("exit", (code) => {
     ended = true;
-    end(code ?? 1);
+    void end(code ?? 1);
   });
   // However long it takes: it says itself what it waits for.
   while (!(await isReady(nodes[0].http))) {
@@ -142,17 +143,19 @@ function start(file, args, environment = {}) {
     cwd: ROOT,
     env: { ...process.env, ...environment },
     stdio: ["ignore", "inherit", "inherit"],
+    // Ctrl-C would otherwise stop the cluster while the site still needs it to hand its objects over.
+    detached: children.length === 0 && startsCluster && process.platform !== "win32",
   });
   children.push(child);
   return child;
 }
 
 /** The site first, then the cluster. */
-function end(code = 0) {
+async function end(code = 0) {
   if (ending) return;
   ending = true;
   process.exitCode = code;
-  for (const child of children.reverse()) child.kill("SIGTERM");
+  for (const child of children.toReversed()) if (child.kill("SIGTERM")) await once(child, "exit");
 }
 
 /**
