@@ -6,7 +6,7 @@ export const KEYWORDS = {
   index: `What is Kvorum? What is this? overview introduction, get started, license, free of charge for commercial use,
     price`,
   changelog: `what is new, what has changed in version release notes, breaking changes`,
-  "start/tutorial": `get started, install set up, first application, beginner, new project`,
+  "start/tutorial": `get started, install set up, first application, beginner, new project, delete development data`,
   "start/alternatives": `should I use this or postgres mysql mongodb sqlite redis etcd firebase, compare, better worse,
     instead, why not, right for my project, when not to use`,
 
@@ -49,6 +49,7 @@ export const KEYWORDS = {
     leader crashes fails, new leader, failover time, how a write is stored, acknowledged durable`,
   "concepts/merging": `concurrent writes to the same key, who wins, last write wins, overwrite, multi-value,
     resolve`,
+  "concepts/objects": `difference between served and replicated classes, which one to choose`,
   "concepts/trust": `reliable safe mature, production ready, tested, proof, jepsen, chaos`,
 
   "guides/caching": `cache full, evict old keys, lru lfu, memory size limit`,
@@ -58,7 +59,7 @@ export const KEYWORDS = {
   "guides/directories": `sticky session, keep a user on the same node, affinity, game chat room, service discovery
     lookup`,
   "guides/fleets": `query filter search all objects, secondary index, devices by status, object does not exist, typo creates`,
-  "guides/gateway": `authorization permissions, who may call, login, browser access, websocket`,
+  "guides/gateway": `authorization permissions, who may call, login, browser access, websocket, https behind nginx`,
   "guides/http": `rest api, curl fetch, json, python go java`,
   "guides/locks": `mutex, mutual exclusion, only one process at a time, singleton, critical section`,
   "guides/pages": `browser frontend, react hook, live realtime updates, user interface`,
@@ -68,7 +69,7 @@ export const KEYWORDS = {
     letter, delay priority`,
   "guides/tenants": `saas, customer, delete all data of a user, gdpr, right to be forgotten`,
   "guides/timers-and-messages": `cron, schedule, periodic recurring task, daily nightly hourly, delay, reminder alarm`,
-  "guides/transactions": `change several keys atomically, all or nothing, acid, rollback`,
+  "guides/transactions": `change several keys atomically, all or nothing, acid, rollback, move money between accounts`,
 
   "reference/limits": `limit on the size length number of a key value object request, too big large long`,
   "reference/platforms": `supported operating system, linux macos windows, required node.js version, bun deno, browsers`,
