@@ -121,6 +121,7 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
   ["FileDescriptorsLow", ["kvorum_process_max_fds", 100], ["kvorum_process_open_fds", 81, 79]],
   ["RequestQuarantined", ["kvorum_quarantined_requests", 1, 0]],
   ["ObjectWorkWaits", ['kvorum_waiting_oldest_age_seconds{keyspace="a"}', "0+60x30", "0+60x4 0+0x30"]],
+  ["ListIncomplete", ['kvorum_waiting_lists{keyspace="a"}', 1, "1+0x20 0+0x30"]],
   ["QueueStalled", [`kvorum_queue_oldest_age_seconds{${QUEUE}}`, 1000, 800]],
   [
     "QueueStalled",
@@ -145,7 +146,7 @@ function scraped(series: string): string {
 
 function scenario([name, ...inputs]: (typeof CASES)[number], fires: boolean): object {
   const { alert, annotations } = RULES.find((rule) => rule.alert === `Kvorum${name}`)!;
-  const minutes = name === "MixedVersions" ? 245 : 25;
+  const minutes = name === "MixedVersions" ? 245 : name === "ListIncomplete" ? 35 : 25;
   const firing = `alertname="${alert}",alertstate="firing"`;
   const mentioned = found(annotations.summary, /\$labels\.(\w+)/g).map((label) => `,${label}!=""`);
   return {

@@ -16,7 +16,8 @@ const MINUTES = 20;
 const WAITING_MINUTES = 12;
 const RESTARTS = 4;
 
-const GUIDE = readFileSync(join(ROOT, "docs/operating/monitoring.md"), "utf8");
+/** Up to the troubles of queues, which `test/features/queues/operating.test.ts` brings about. */
+const GUIDE = readFileSync(join(ROOT, "docs/operating/monitoring.md"), "utf8").split("### Queues")[0]!;
 const TABLE = Array.from(
   GUIDE.matchAll(/^\| (.+) \| `([a-z-]+)`.* \| `(Kvorum\w+)` \|$/gm),
   ([, name, code, alert]) => ({
