@@ -14,7 +14,15 @@ const NAMES = ["kvorum", "kvorum-client"] as const;
 /** Without hoisting, a package finds nothing that only its dependencies declare. */
 const INSTALLERS = {
   npm: ["npm", "install", "--no-audit", "--no-fund", "--prefer-offline"],
-  pnpm: ["npx", "--yes", "pnpm@12", "add", "--config.hoist=false", "--prefer-offline"],
+  pnpm: [
+    "npx",
+    "--yes",
+    "pnpm@12",
+    "add",
+    "--config.hoist=false",
+    "--allow-build=classic-level",
+    "--prefer-offline",
+  ],
 } as const;
 
 const manifestOf = (name: keyof typeof FOLDERS): Manifest =>
