@@ -86,7 +86,7 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
   "replicated-classes": (guide) => start(saved("lobby.mjs", codeOf(guide, "js")[0]!), /seat 1/),
   async channels(guide) {
     const [subscribe, publish] = commandsOf(codeOf(guide, "sh")[0]!);
-    const heard = await start(subscribe!, /total:orders/);
+    const heard = await start(subscribe!, /news/);
     await shell(publish!);
     await expect.poll(heard).toContain("paid 17");
   },

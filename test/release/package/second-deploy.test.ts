@@ -62,7 +62,7 @@ const FOLLOWING: readonly Edit[] = [
 ];
 const GOING_BACK: readonly Edit[] = [
   ...VERSION.map(({ file, before, after }) => ({ file, before: after, after: before })),
-  { file: "server/poll.ts", before: "...common", after: `${blockOf("ts")} ...common` },
+  { file: "server/poll.ts", before: "release: RELEASE", after: `${blockOf("ts")} release: RELEASE` },
 ];
 
 const STARTERS = {
