@@ -29,6 +29,8 @@ let node;
 let server;
 /** Any free one at first, and the same after a reset, so that an open console goes on. */
 let consolePort = 0;
+/** The old servers. They wait for their pages to reach the new one, so requests must not wait for them. */
+let leaving;
 let steps = Promise.resolve();
 /** One at a time. After a failure, such as a syntax error, the last server that worked goes on. */
 function enqueue(step) {
@@ -36,11 +38,9 @@ function enqueue(step) {
 }
 
 async function stop() {
-  const old = server;
-  server = undefined;
-  await old?.stop({ timeout: 0 }).catch(report);
+  await Promise.all([leaving, server?.stop({ timeout: 0 }).catch(report)]);
   await node?.close();
-  node = undefined;
+  server = node = undefined;
 }
 
 async function load() {
@@ -59,22 +59,20 @@ async function load() {
   const { startServer } = await runner.import("/server/server.ts");
   const old = server;
   server = await startServer(KVORUM_URL || node, vite.middlewares);
-  await old?.stop({ timeout: 0 });
-  console.log(old ? "reloaded the server" : `page:    http://${HOST}:${front.address().port}`);
+  if (!old) return console.log(`page:    http://${HOST}:${front.address().port}`);
+  const stopped = old.stop({ timeout: 0 }).then(() => console.log("reloaded the server"), report);
+  leaving = Promise.all([leaving, stopped]);
 }
 
-/**
- * Keeps the port open across reloads. Requests wait only while there is no server, since a reload ends only when the
- * pages have reached the new one.
- */
+/** Keeps the port open across reloads, during which requests wait. */
 const front = createServer(async (request, response) => {
-  if (!server) await steps;
+  await steps;
   if (server) server.http.emit("request", request, response);
   else response.writeHead(503).end("The server has not started. The terminal says why.");
 }).on("upgrade", async (request, socket, head) => {
   if (request.headers["sec-websocket-protocol"]?.startsWith("vite-")) return;
   socket.on("error", () => socket.destroy());
-  if (!server) await steps;
+  await steps;
   if (!server?.http.emit("upgrade", request, socket, head)) socket.destroy();
 });
 
