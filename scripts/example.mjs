@@ -93,15 +93,10 @@ async function startCluster() {
   const base = basePortIn(directory) ?? (await firstFree(firsts, portsAt));
   const nodes = nodesAt(base);
   console.log(`starting a cluster of three nodes (data in ${directory}) …`);
-  const cluster = start(join(ROOT, "dist/cli/main.js"), [
-    "dev",
-    "--nodes",
-    "3",
-    "--dir",
-    directory,
-    "--base-port",
-    String(base),
-  ]);
+  const args = ["dev", "--nodes", "3", "--dir", directory, "--base-port", String(base)];
+  // Ctrl-C would otherwise stop the cluster while the site still needs it to hand its objects over.
+  const isDetached = process.platform !== "win32";
+  const cluster = start(join(ROOT, "dist/cli/main.js"), args, {}, isDetached);
   let ended = false;
   cluster.on("exit", (code) => {
     ended = true;
@@ -138,13 +133,12 @@ async function isReady(httpPort) {
  * @param {string} file
  * @param {string[]} args
  */
-function start(file, args, environment = {}) {
+function start(file, args, environment = {}, detached = false) {
   const child = spawn(process.execPath, [file, ...args], {
     cwd: ROOT,
     env: { ...process.env, ...environment },
     stdio: ["ignore", "inherit", "inherit"],
-    // Ctrl-C would otherwise stop the cluster while the site still needs it to hand its objects over.
-    detached: children.length === 0 && startsCluster && process.platform !== "win32",
+    detached,
   });
   children.push(child);
   return child;
