@@ -70,8 +70,9 @@ export class TestNode {
     child.stdout.pipe(log, { end: false });
     child.stderr.pipe(log, { end: false });
     this.#process = child;
+    // The pipes can still hold output when the process has exited.
+    child.once("close", () => log.end());
     child.once("exit", () => {
-      log.end();
       if (this.#process === child) this.#process = null;
     });
   }
