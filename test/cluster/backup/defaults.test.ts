@@ -11,7 +11,7 @@ import { PIECE } from "../../../src/data/engine/work.ts";
 import { firstSerialOf } from "../../../src/data/types/directory/serials.ts";
 import { Backups } from "../../../src/server/backup/cluster/backups.ts";
 import { Restores } from "../../../src/server/backup/cluster/restores.ts";
-import { BackupError } from "../../../src/server/backup/errors.ts";
+import { BackupError, Interruption } from "../../../src/server/backup/errors.ts";
 import { damageNote } from "../../../src/server/backup/repository/flaws.ts";
 import { Restore } from "../../../src/server/backup/restore.ts";
 import { Folder } from "../../../src/server/backup/storage/folder.ts";
@@ -186,6 +186,17 @@ test("a restore whose last reply is lost still names the users that it has added
   onTestFinished(() => spy.mockRestore());
   expect(await target.cli("restore backups-unanswered", "root")).toMatch(/users restored: ada$/m);
   expect(finishes).toBe(2);
+});
+
+test("a restore without a login opens its keys, although it is interrupted after the first user", async () => {
+  const [source, target] = await Promise.all([start(), start()]);
+  await source.send("set k v");
+  await source.cli("user add root --admin");
+  await source.cli("backup backups-election", "root");
+  const spy = vi.spyOn(Restores.prototype, "open").mockRejectedValueOnce(new Interruption("no leader"));
+  onTestFinished(() => spy.mockRestore());
+  expect(await target.cli("restore backups-election")).toMatch(/users restored: root$/m);
+  expect(spy).toHaveBeenCalledTimes(2);
 });
 
 test("a rollback of a keyspace forgets the idempotency keys of the writes that it undoes", async () => {

@@ -65,6 +65,8 @@ import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } fr
 const CALLS_AT_ONCE = 128;
 const MOVE_POLL_MS = 25;
 const MOVE_TIMEOUT_MS = 5000;
+/** The command waits 45 s for an answer. */
+const FINISH_RETRY = { forMs: 30_000, pauseMs: 250 };
 
 const FATES = Object.keys(FATE) as (keyof typeof FATE)[];
 
@@ -420,7 +422,21 @@ export class Restores implements RestoreEndpoint {
     return notes.flat();
   }
 
-  async finish({ users, usersBefore, keys, alarms, recalls }: Finish): Promise<string[]> {
+  /** The first user locks out a command that has no login, so the node retries in its place (BK26). */
+  async finish(finish: Finish): Promise<string[]> {
+    const locksOut = finish.users.length > 0 && finish.usersBefore?.length === 0;
+    const deadline = performance.now() + (locksOut ? FINISH_RETRY.forMs : 0);
+    for (;;) {
+      try {
+        return await this.#tryToFinish(finish);
+      } catch (error) {
+        if (!(error instanceof Interruption) || performance.now() >= deadline) throw error;
+      }
+      await sleep(FINISH_RETRY.pauseMs, null, { ref: false });
+    }
+  }
+
+  async #tryToFinish({ users, usersBefore, keys, alarms, recalls }: Finish): Promise<string[]> {
     await currentKeyspaces(this.#node);
     const run = keys[0]?.owner?.id;
     const isRepeated = accessOf(this.#node).catalog.restored?.some((each) => each.run === run) === true;
