@@ -29,6 +29,9 @@ const BUFFERS_GROW_ALIKE = `--external-memory-max-growing-factor=${1 + MAX_PERCE
 /** The caches are buffers, so counting them needs room for `MIN_PERCENT` of their default sizes. */
 const ROOM_WITH_BUFFERS_BYTES = 3 * ROOM_BYTES;
 
+/** Whether the node has to save memory at some cost in CPU time. */
+export const isMemoryTight = (maxRoomBytes: number): boolean => maxRoomBytes < ROOM_WITH_BUFFERS_BYTES;
+
 export function growthPercent(usedBytes: number, maxRoomBytes = Infinity): number {
   const percent = Math.round((100 * Math.min(ROOM_BYTES, maxRoomBytes)) / Math.max(1, usedBytes));
   return Math.min(MAX_PERCENT, Math.max(MIN_PERCENT, percent));
@@ -45,7 +48,7 @@ export function keepGarbageRoom(
   version = process.versions.node,
 ): { stop(): void } {
   if (given.some((option) => option.replaceAll("_", "-").includes(FLAG))) return { stop: () => undefined };
-  const countsBuffers = version.startsWith("26.") && maxRoomBytes >= ROOM_WITH_BUFFERS_BYTES;
+  const countsBuffers = version.startsWith("26.") && !isMemoryTight(maxRoomBytes);
   if (countsBuffers) for (const flag of [COUNT_BUFFERS, BUFFERS_GROW_ALIKE]) setFlag(flag);
   const adapt = (): void => {
     const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();

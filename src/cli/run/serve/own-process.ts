@@ -1,6 +1,7 @@
 /** Process-wide settings for a process that only runs a node. `createNode` leaves these to its host. */
 import { largeChunkCompiled } from "../../../data/lua/index.ts";
-import { keepGarbageRoom } from "../../../io/world/garbage-room.ts";
+import { keepReturningFreeMemory } from "../../../io/world/free-memory.ts";
+import { isMemoryTight, keepGarbageRoom } from "../../../io/world/garbage-room.ts";
 import { IS_BUN } from "../../../io/world/platform/system.ts";
 import { tuneV8 } from "../../../io/world/v8-tuning.ts";
 import { memoryShare } from "../../../server/options/memory.ts";
@@ -10,7 +11,9 @@ export async function inDedicatedProcess<T>(options: ServerOptions, start: () =>
   // Also for what libraries write into the data directory.
   process.umask(0o077);
   if (IS_BUN) return start();
-  keepGarbageRoom(undefined, undefined, memoryShare(options, 8));
+  const maxRoomBytes = memoryShare(options, 8);
+  keepGarbageRoom(undefined, undefined, maxRoomBytes);
+  if (isMemoryTight(maxRoomBytes)) keepReturningFreeMemory();
   const started = await start();
   // Only now: what runs once, such as building the routes, would not repay its optimising.
   tuneV8("commands");
