@@ -19,7 +19,7 @@ function loadFfi(): typeof import("node:ffi") | undefined {
 }
 
 /** Null with another C library, if Node forbids such calls, and in versions of Node whose FFI may differ. */
-export function findTrim(): (() => void) | null {
+function findTrim(): (() => void) | null {
   const ffi = process.versions.node.startsWith("26.") ? loadFfi() : undefined;
   if (ffi === undefined) return null;
   try {
