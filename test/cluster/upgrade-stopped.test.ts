@@ -9,9 +9,20 @@ import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";
 import { MAIN } from "../runner/bundle.ts";
 import { soakTest } from "../soak.testkit.ts";
+import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 import { hasRelease, mainOf, RELEASE_IN_HISTORY, RELEASES, releasesFrom } from "./released.testkit.ts";
-import { answers, expectWhole, filesOf, Load, logOf, succeeds, switching, urlOf } from "./upgrade.testkit.ts";
+import {
+  answers,
+  expectWhole,
+  filesOf,
+  Load,
+  logOf,
+  outcomeOf,
+  succeeds,
+  switching,
+  urlOf,
+} from "./upgrade.testkit.ts";
 
 type Version = keyof typeof RELEASES;
 
@@ -142,7 +153,13 @@ for (const version of extent<readonly Version[]>({ gate: ["1.2.0"], soak: BELOW_
       await killAll();
       cluster.nodes.pop();
       start(MAIN, n1, n2);
-      await succeeds(n1, "node", "remove", "n3", "--timeout", "2m");
+      // A leader that has not seen n3 down before its removal gives it a minute to come back (planner/SPEC.md).
+      await expect
+        .poll(() => outcomeOf(n1, "node", "remove", "n3", "--timeout", "2m"), {
+          interval: 500,
+          timeout: 60_000 + WAIT_LIMIT_MS,
+        })
+        .toBe("ok");
       await cluster.untilReady();
       expect(await n1.metric("cluster_version")).toBe(PEER_VERSION);
       await load.progress();

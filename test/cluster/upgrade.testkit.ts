@@ -94,16 +94,18 @@ export const filesOf = (node: TestNode): string[] =>
   readdirSync(node.directory).filter((file) => !INCIDENTAL_FILES.includes(file));
 export const urlOf = (node: TestNode): string => `http://127.0.0.1:${node.ports.http}`;
 
+/** "ok", or what the failed command has printed. */
+export async function outcomeOf(node: TestNode, ...words: string[]): Promise<string> {
+  const { run, out, err } = fakeProcess();
+  return (await run(...words, "--url", urlOf(node))) === 0 ? "ok" : out() + err();
+}
+
 /**
  * Polled: these commands follow a restart under load, and are refused until leaders are elected and replicas have
  * caught up.
  */
 export async function succeeds(node: TestNode, ...words: string[]): Promise<void> {
-  const attempt = async (): Promise<string> => {
-    const { run, out, err } = fakeProcess();
-    return (await run(...words, "--url", urlOf(node))) === 0 ? "ok" : out() + err();
-  };
-  await expect.poll(attempt, { interval: 500 }).toBe("ok");
+  await expect.poll(() => outcomeOf(node, ...words), { interval: 500 }).toBe("ok");
 }
 
 /** Polled for the same reason, and because nodes commit to a new version a moment after the last one is upgraded. */
