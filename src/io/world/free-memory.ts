@@ -4,11 +4,12 @@
  * By itself it shrinks a heap only from the top, where one live buffer stops it. So each peak of buffers would stay
  * resident, and a node would keep growing for hours, to over twice what it uses outside V8's heap.
  */
+import type * as Ffi from "node:ffi";
 
 const PERIOD_MS = 10_000;
 
-/** Node would warn in the node's log that the module is experimental, about which operators can do nothing. */
-function loadFfi(): typeof import("node:ffi") | undefined {
+/** Silences the warning that the module is experimental, about which operators can do nothing. */
+function loadFfi(): typeof Ffi | undefined {
   const emitWarning = process.emitWarning.bind(process);
   process.emitWarning = () => undefined;
   try {
