@@ -201,15 +201,16 @@ describe("KVORUM_URL selects the cluster", () => {
     expect(state.cluster).toBe(fakeStatus().cluster);
   });
 
-  it("for status, given the Redis port", async () => {
+  it.each(["kvorum://", ""])("for status, given the Redis port as %sHOST:PORT", async (scheme) => {
     const refused = "-ERR wrong number of arguments\r\n";
     const { redis, web } = await node();
     const self = fakeStatus().nodes.map((info) => ({ ...info, http: web }));
     const endpoint = await resp(refused, refused, bulk({ ...fakeStatus(), nodes: self }));
-    const { run, out } = fakeProcess({ env: { KVORUM_URL: `kvorum://${endpoint.address}` } });
+    const { run, out } = fakeProcess({ env: { KVORUM_URL: scheme + endpoint.address } });
     expect(await run("keyspace", "list")).toBe(0);
     expect(out()).toContain("default");
     expect(redis.received()).toBe("");
+    expect(endpoint.received(), "a node would log a warning").not.toContain("HTTP/");
   });
 
   it("and nothing is written if a node advertises an address of another cluster", async () => {

@@ -40,19 +40,40 @@ async function listenerAt(address: Address): Promise<ListenerKind> {
   return (await speaksTls(address)) ? "encrypted" : "unknown";
 }
 
-function listenerOf(answer: string): ListenerKind {
+/**
+ * Fails as an HTTP request would if the user has named the address without http://, and a RESP port or a silent one
+ * is there. The request itself would make a node log a warning.
+ */
+export async function refuseRespPort(address: Address, timeoutMs: number): Promise<void> {
+  const { ports, encrypted } = remote();
+  const named = ports?.named.find(({ host, port }) => host === address.host && port === address.port);
+  if (named === undefined || named.isHttp) return;
+  const answer = await answerOf(openSocket(address), encrypted ? "secureConnect" : "connect", timeoutMs);
+  if (answer === null) throw timedOut();
+  if (listenerOf(answer) === "resp")
+    throw Object.assign(new Error("it does not speak HTTP"), { code: "HPE_INVALID_CONSTANT" });
+}
+
+export const timedOut = (): Error => Object.assign(new Error("no answer in time"), { name: "TimeoutError" });
+
+function listenerOf(answer: string | null): ListenerKind {
+  if (answer === null) return "unknown";
   if (answer.startsWith("HTTP/")) return "http";
   return /^[-+:$*]/.test(answer) ? "resp" : "unknown";
 }
 
-/** The first bytes; empty when there are none. */
-function answerOf(socket: Socket, opened: "connect" | "secureConnect"): Promise<string> {
+/** The first bytes; empty if the connection ends without any, and null if none come in time. */
+function answerOf(
+  socket: Socket,
+  opened: "connect" | "secureConnect",
+  timeoutMs = PROBE_TIMEOUT_MS,
+): Promise<string | null> {
   return new Promise((resolve) => {
-    const done = (answer: string): void => {
+    const done = (answer: string | null): void => {
       socket.destroy();
       resolve(answer);
     };
-    socket.setTimeout(PROBE_TIMEOUT_MS, () => done(""));
+    socket.setTimeout(timeoutMs, () => done(null));
     socket.once(opened, () => socket.write(PROBE));
     socket.once("data", (chunk: Buffer) => done(chunk.toString("latin1")));
     socket.on("error", () => done(""));

@@ -11,7 +11,14 @@ import type { AdminInput } from "../../../server/security/administer.ts";
 import { CliError, codeOf, EXIT, LOGIN_ADVICE } from "../failure.ts";
 import type { Environment } from "../input/environment.ts";
 import type { AnswerAt } from "./answers.ts";
-import { type Finding, noNodeAnswers, whatIsThere, whyUnreachable, NotReady } from "./endpoint-probe.ts";
+import {
+  type Finding,
+  noNodeAnswers,
+  refuseRespPort,
+  whatIsThere,
+  whyUnreachable,
+  NotReady,
+} from "./endpoint-probe.ts";
 import { atFloor, refuseOldRelease } from "./floor.ts";
 import { type HttpAnswer, requestJson, requestWith } from "./http-request.ts";
 import { remote } from "./login.ts";
@@ -156,6 +163,7 @@ async function get<Path extends string>(
 }
 
 export async function fetchStatus(url: string, timeoutMs = timeout()): Promise<NodeStatus> {
+  await refuseRespPort(addressOf(url), timeoutMs);
   const body = await get(url, "/v1/status", timeoutMs);
   if (typeof body !== "object" || body === null || !("replicas" in body))
     throw new Error("it is not a Kvorum node");

@@ -43,6 +43,14 @@ test("a command reaches the node's other port where it is published", async () =
   expect(redis.received()).toContain("set");
 });
 
+test("a published port for Redis clients gets no HTTP request", async () => {
+  const { urls } = await containers();
+  const redis = await resp("+PONG\r\n");
+  const { run } = fakeProcess({ env: { KVORUM_URL: `${urls[0]},${redis.address}` } });
+  expect(await run("keyspace", "list")).toBe(0);
+  expect(redis.received()).toMatch(/^PING[^]*STATUS/);
+});
+
 test("the other nodes are reached where they are published", async () => {
   const { urls } = await containers();
   const view = await clusterView([`http://${urls[0]}`]);

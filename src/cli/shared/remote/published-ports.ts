@@ -6,6 +6,7 @@ import dns from "node:dns/promises";
 import type { NodeStatus } from "../../../api/status.ts";
 import type { Address } from "../../../core/world.ts";
 import { formatAddress, isLoopback, parseAddress } from "../../../server/options/notation.ts";
+import { refuseRespPort } from "./endpoint-probe.ts";
 import { requestJson } from "./http-request.ts";
 import { remote } from "./login.ts";
 import { openConnection, statusOver } from "./resp-connection.ts";
@@ -57,6 +58,7 @@ async function statusAt(address: Address, kind: PortKind): Promise<NodeStatus | 
       const connection = await openConnection(address, TIMEOUT_MS);
       return await statusOver(connection).finally(() => connection.close());
     }
+    await refuseRespPort(address, TIMEOUT_MS);
     const url = `${remote().encrypted ? "https" : "http"}://${formatAddress(address)}/v1/status`;
     const { ok, body } = await requestJson("GET", url, TIMEOUT_MS);
     return ok ? (body as NodeStatus) : null;

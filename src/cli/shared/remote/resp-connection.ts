@@ -7,7 +7,7 @@ import { formatAddress } from "../../../server/options/notation.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { errorOfReply } from "../resp/reply-error.ts";
 import { ReplyParser } from "../resp/reply-parser.ts";
-import { openSocket, whyUnreachable, NotReady } from "./endpoint-probe.ts";
+import { openSocket, timedOut, whyUnreachable, NotReady } from "./endpoint-probe.ts";
 import { type Remote, remote } from "./login.ts";
 
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -86,8 +86,6 @@ export function connectResp(
     });
   });
 }
-
-const timedOut = (): Error => Object.assign(new Error("no answer in time"), { name: "TimeoutError" });
 
 interface Waiting {
   readonly count: number;

@@ -12,6 +12,8 @@ export interface Target {
   readonly port: number;
   /** Null: the address does not say. */
   readonly encrypted: boolean | null;
+  /** The address says http:// or https://. */
+  readonly isHttp: boolean;
 }
 
 /** The value of `--url`, `--address` or a variable, and the name of that source. */
@@ -82,7 +84,7 @@ export function targetsOf({ text, source }: Named): readonly Target[] {
       const { encrypted, port } = SCHEMES[scheme ?? "tcp"] ?? {};
       const address = parseAddress(`${parts?.["host"]}:${parts?.["port"] ?? port ?? ""}`);
       if (parts !== undefined && encrypted !== undefined && address !== null)
-        return { ...address, encrypted };
+        return { ...address, encrypted, isHttp: scheme === "http" || scheme === "https" };
       throw usage(
         `${source}: "${withoutLogin(text)}" is not a node's address`,
         "Write it as 127.0.0.1:7410, http://127.0.0.1:7411 or kvorum://127.0.0.1:7410.",
