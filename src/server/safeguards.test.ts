@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { AdminResult } from "../api/admin.ts";
+import { fakeProcess } from "../cli/shared/context.testkit.ts";
 import { freePorts } from "../cli/shared/launch/free-ports.ts";
 import { HAS_FILE_MODES } from "../io/world/platform/files.ts";
 import { planProcesses, type ProcessOptions } from "./options/process-plan.ts";
@@ -118,6 +119,35 @@ test("several nodes without TLS get no user, and do not start or join with one, 
   await expect(start(1, together())).rejects.toThrow("needs TLS");
   const secured = optionsOf(1, { ...together(), adminPasswordFile: "password" });
   expect(contradictions(secured)).toMatchObject([{ problem: expect.stringContaining("needs TLS") }]);
+});
+
+test("a restore of users into several nodes without TLS is refused before it begins", async () => {
+  const serve = async (n: number, more: Partial<ServerOptions> = {}) => {
+    const options = optionsOf(n, { ...more, httpPort: 0 });
+    const server = await startServer(options, memoryLog().log, "test", { resp: false, http: true });
+    servers.push(server);
+    await ready(server);
+    return server;
+  };
+  const cli = async ({ addresses }: RunningServer, words: string[], login = "") => {
+    const { run, out, err } = fakeProcess({ env: { KVORUM_URL: `http://${login}${addresses.http}` } });
+    return `${await run(...words)} ${out()}${err()}`;
+  };
+  const backups = join(folder, "backups");
+  const adminPasswordFile = join(folder, "password");
+  writeFileSync(adminPasswordFile, "a long password");
+  const source = await serve(3, { adminPasswordFile });
+  await source.administered;
+  expect(await cli(source, ["backup", backups], "admin:a%20long%20password@")).toMatch(/^0 /);
+
+  const [target] = await Promise.all([serve(1, together()), serve(2, together())]);
+  for (const flags of [["--dry-run"], []])
+    expect(await cli(target, ["restore", backups, ...flags])).toMatch(
+      /^1 [^]*needs TLS.*nothing was restored[^]*--no-users[^]*--insecure/,
+    );
+  expect(target.node.backup!.catalog.restoring ?? []).toEqual([]);
+  for (const flag of ["--no-users", "--keyspace=default"])
+    expect(await cli(target, ["restore", backups, flag])).toMatch(/^0 /);
 });
 
 test("the processes of one machine have users without TLS, and admit no other machine", async () => {

@@ -45,7 +45,7 @@ import type { Leaderships } from "./leaderships.ts";
 import { transferAsAsked } from "./manual-transfer.ts";
 import { untilFollowed } from "./setting-notices.ts";
 import { whyChangeDoesNotFit } from "../moving/unfit-changes.ts";
-import { missingTls, spansMachines } from "./safeguards.ts";
+import { missingTls, refusesUsers } from "./safeguards.ts";
 import { Upgrades } from "./upgrade/upgrades.ts";
 
 /** The requests that are sent between nodes. */
@@ -133,11 +133,7 @@ export class Administration {
       return;
     }
     const { safeguards } = this.#node.options;
-    if (
-      request.type === "user-set" &&
-      safeguards?.lacksTls === true &&
-      spansMachines(safeguards, this.#node.table().catalog.nodes)
-    ) {
+    if (request.type === "user-set" && refusesUsers(safeguards, this.#node.table().catalog.nodes)) {
       done({ ok: false, code: "contradiction", message: `No user was added: ${missingTls().text}` });
       return;
     }

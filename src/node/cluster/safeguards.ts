@@ -36,6 +36,9 @@ export const machineOf = (name: string): string => name.replace(/\.\d+$/, "");
 export const spansMachines = ({ machine }: Safeguards, members: Cluster["members"]): boolean =>
   members.some(({ name }) => !isOnMachine(machine, name));
 
+export const refusesUsers = (safeguards: Safeguards | undefined, members: Cluster["members"]): boolean =>
+  safeguards?.lacksTls === true && spansMachines(safeguards, members);
+
 export const missingTls = (): MissingStep =>
   new MissingStep(
     "a cluster with users needs TLS between its nodes, or any program could join it and read everything without a login",

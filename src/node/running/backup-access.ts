@@ -9,6 +9,7 @@ import { everyHolder } from "../catalog/quorums.ts";
 import { CATALOG_VERSION_TOPIC, type CatalogProgress } from "../catalog/restoring.ts";
 import type { Catalog, CatalogNode } from "../catalog/state.ts";
 import type { BackupAccess } from "../cluster/backup/access.ts";
+import { refusesUsers } from "../cluster/safeguards.ts";
 import type { NodeContext } from "../context.ts";
 import { askContext, askCoverage } from "../moving/prefixes/coverage.ts";
 import { askEach } from "../network/peers/questions.ts";
@@ -25,6 +26,9 @@ const SILENCE_MS = 200;
 
 export const backupAccess = (requests: Requests, running: Running, catalog: Catalog): BackupAccess => ({
   catalog,
+  get refusesUsers() {
+    return refusesUsers(running.context.options.safeguards, catalog.nodes);
+  },
   room: running.copies,
   pause: requests.pause,
   snapshot(group, done) {

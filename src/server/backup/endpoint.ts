@@ -265,6 +265,10 @@ export const historySchema = z.object({
     .array(z.string())
     .exactOptional()
     .meta({ description: "The names of the cluster's users. Absent up to 1.4.0." }),
+  refusesUsers: z
+    .literal(true)
+    .exactOptional()
+    .meta({ description: "The cluster can have no users, since its nodes lack TLS." }),
 });
 
 export const diskSchema = z.object({

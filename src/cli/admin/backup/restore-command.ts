@@ -5,6 +5,7 @@ import { formatDuration, parseNumber } from "../../../core/text/quantities.ts";
 import { isDatabase } from "../../../core/keys/databases.ts";
 import { KEYSPACE_NAME } from "../../../core/text/keyspace-name.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { missingTls } from "../../../node/cluster/safeguards.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
 import { describeDamage } from "../../../server/backup/damaged-keys.ts";
 import { RestoreStopped } from "../../../server/backup/errors.ts";
@@ -139,6 +140,14 @@ const tokensUnknown = (isStream: boolean): CliError =>
       "--tokens-above 0 will do if they check none, or if no other cluster was restored from these backups.",
   );
 
+function usersRefused(): CliError {
+  const { message, hint } = missingTls();
+  return new CliError(
+    `the backup has users, and ${message}; nothing was restored`,
+    `Add --no-users to leave them out, or secure the cluster first. ${hint}`,
+  );
+}
+
 /** Releases up to 1.1.0 did not record the moment of a restore. The newest one might mix two in the same keys. */
 function checkOwned(closed: readonly ClosedKeys[], transfers: readonly Transfer[]): void {
   const left = closed.find(
@@ -246,6 +255,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             ...(match &&
               !keyspace && { matchEverywhere: [...new Set(transfers.flatMap((each) => each.match!))] }),
           };
+          if (plan.users && manifest.users.length > 0 && history.refusesUsers) throw usersRefused();
           const restore = new Restore(cluster, chunks, plan, session);
           await restore.check();
           const exactly = point.time === point.manifest.time ? backup.id : backup.time;

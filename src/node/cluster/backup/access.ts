@@ -39,6 +39,8 @@ export interface Partners {
 
 export interface BackupAccess {
   readonly catalog: Catalog;
+  /** The cluster can have no users, since its nodes lack TLS. */
+  readonly refusesUsers: boolean;
   readonly room: CopyRoom;
   readonly pause: Pick<WritePause, "begin" | "end">;
   /** Takes a snapshot of the local replica. */

@@ -149,12 +149,13 @@ export class Restores implements RestoreEndpoint {
 
   async history(name: string): Promise<TargetHistory> {
     await currentKeyspaces(this.#node);
-    const { catalog } = accessOf(this.#node);
+    const { catalog, refusesUsers } = accessOf(this.#node);
     const times = catalog.backups?.map(({ time }) => time) ?? [];
     return {
       lastBackup: times.length === 0 ? null : Math.max(...times),
       floor: floorAboveKeyspace(catalog, name),
       users: catalog.users.map((user) => user.name),
+      ...(refusesUsers && { refusesUsers }),
     };
   }
 
