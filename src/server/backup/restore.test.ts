@@ -39,6 +39,26 @@ describe("a restore that is killed", () => {
     },
   );
 
+  test("warns of objects that were already there only if they came before its first attempt", async () => {
+    const story = new Scene();
+    story.createKeyspace({ name: "p", shards: 1 });
+    story.do("n1", "hset p:served/{ada} o v");
+    await story.backUp("p");
+    const continued = async (merges: boolean, again: { merges?: boolean; command?: string }) => {
+      await expect(story.restore({ merges }, "open")).rejects.toThrow("killed");
+      return story.restore(again);
+    };
+    const keyspaces = [{ kept: 1 }];
+    expect(await continued(true, { merges: true })).toMatchObject({
+      keyspaces,
+      notes: [expect.stringContaining("p has objects, and 1 key of it was already there")],
+    });
+    for (const again of [{}, { merges: true, command: "with --merge and --at" }]) {
+      story.drop();
+      expect(await continued(false, again)).toMatchObject({ keyspaces, notes: [] });
+    }
+  });
+
   test("closes only the objects of a keyspace in use unless asked for all, and a drop opens them", async () => {
     const story = new Scene();
     story.createKeyspace({ name: "p", shards: 1 });

@@ -57,6 +57,7 @@ export class Scene extends ClientStory {
     {
       prefix = "",
       match = "",
+      command = "",
       leastToken = 0,
       merges = false,
       closesAll = false,
@@ -87,6 +88,7 @@ export class Scene extends ClientStory {
       transfers,
       code: false,
       users: false,
+      command,
       merges,
       closesAll,
       replaces,

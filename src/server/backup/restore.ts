@@ -178,6 +178,8 @@ export class Restore {
   readonly #run: RestoreRun;
   /** The transfers whose destinations have only what an earlier run of the same command has restored. */
   readonly #continued = new Set<Transfer>();
+  /** The transfers whose destinations were empty when a restore of this moment closed them. */
+  readonly #beganEmpty = new Set<Transfer>();
   readonly #hints = new Map<string, Alarms["hints"]>();
   /** The keyspaces whose keys `#divert` has looked for, each with the prefix of the transfer. */
   readonly #searched = new Set<string>();
@@ -496,6 +498,7 @@ export class Restore {
     const targets = await this.#inspectAll();
     this.#hasClosed = true;
     const unfinished = targets.flatMap((target) => target.unfinished);
+    const begun = unfinished.filter(({ wasEmpty, owner }) => wasEmpty && owner?.time === this.#run.time);
     const keys = this.#replaces
       ? this.#replacedKeys()
       : this.#transfers.flatMap((transfer, at) => this.#addedKeys(transfer, targets[at]!));
@@ -506,8 +509,11 @@ export class Restore {
     try {
       await this.#withRetries(() => this.#endpoint.close(claims));
       // A client may have written, or created a keyspace, just before.
-      for (const [at, { others = [] }] of (await this.#inspectAll()).entries())
-        await this.#divert(this.#transfers[at]!, others);
+      for (const [at, { hasKeys, others = [] }] of (await this.#inspectAll()).entries()) {
+        const transfer = this.#transfers[at]!;
+        if (!hasKeys || begun.some((each) => covers(each, keysOf(transfer)))) this.#beganEmpty.add(transfer);
+        await this.#divert(transfer, others);
+      }
       if (this.#transfers.length > targets.length) await this.close();
     } catch (error) {
       // An interrupted restore may have closed them.
@@ -636,7 +642,8 @@ export class Restore {
       if (removed === 0 && own.every((each) => this.#surveys.get(each)!.keys === 0)) continue;
       const { restored, kept, expired, hidden } = await this.#keyspace(own);
       keyspaces.push({ name, restored, kept, expired, ...(removed !== undefined && { removed }) });
-      if (kept > 0 && !this.#replaces && this.#withObjects.has(name))
+      const hadKeys = own.some((each) => !this.#beganEmpty.has(each));
+      if (kept > 0 && hadKeys && !this.#replaces && this.#withObjects.has(name))
         notes.push(
           `${name} has objects, and ${plural(kept, "key")} of it ${kept === 1 ? "was" : "were"} already there. ` +
             "An object that was called before the restore lacks the backup's state, and a replicated " +
