@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { oldGenerationLimit } from "../../core/heap-limit.ts";
+import { fitToContainer } from "./heap.ts";
 
 const MIB = 2 ** 20;
 
@@ -14,5 +15,21 @@ test.each([
   "of %i MiB with the flags %j and a worker's limit of %s, %i hold long-lived data",
   (all, flags, worker, old) => {
     expect(oldGenerationLimit(all * MIB, flags, worker) / MIB).toBeCloseTo(old);
+  },
+);
+
+test.each([
+  [128, 236, 64, 0],
+  [256, 236, 128, 0],
+  [512, 241, 241, 143],
+  [512, 384, 384, 0],
+  [Infinity, 4096, 4096, Infinity],
+])(
+  "a container of %d MiB limits a heap of %d to %d, beside %d for buffers",
+  (container, heap, limit, buffers) => {
+    expect(fitToContainer(heap * MIB, container * MIB)).toEqual({
+      limit: limit * MIB,
+      forBuffers: buffers * MIB,
+    });
   },
 );

@@ -2,7 +2,7 @@
 import { oldGenerationLimit } from "../../core/heap-limit.ts";
 import { builtin } from "./modules.ts";
 
-/** All sizes are bytes of long-lived data, which V8 calls the old generation. */
+/** All sizes are bytes of long-lived data, which V8 calls the old generation, and of buffers that take its room. */
 export interface Heap {
   /** The size at which the process runs out of memory. */
   readonly limit: number;
@@ -23,8 +23,21 @@ interface Space {
 /** A server asks several times for each object that it loads, and the heap grows little in so short a time. */
 const READING_MS = 1;
 
-function sizesOf(spaces: readonly Space[]): { used: number; reserved: number } {
-  const sizes = { used: 0, reserved: 0 };
+/** Of a container: for Node.js itself, and for garbage. */
+const RUNTIME_BYTES = 128 * 2 ** 20;
+
+/**
+ * V8 takes a heap of 256 MiB for granted, however small the container, and does not count buffers. So the container
+ * lowers the limit, and buffers count once they exceed `forBuffers`, the room beside a full heap.
+ */
+export function fitToContainer(heapLimit: number, container: number): { limit: number; forBuffers: number } {
+  const room = Math.max(container / 2, container - RUNTIME_BYTES);
+  const limit = Math.min(heapLimit, room);
+  return { limit, forBuffers: room - limit };
+}
+
+function sizesOf(spaces: readonly Space[], buffers: number): { used: number; reserved: number } {
+  const sizes = { used: buffers, reserved: buffers };
   for (const space of spaces) {
     const isYoung = space.space_name.startsWith("new_");
     if (!isYoung) sizes.used += space.space_used_size;
@@ -34,8 +47,15 @@ function sizesOf(spaces: readonly Space[]): { used: number; reserved: number } {
 }
 
 interface V8 {
-  getHeapStatistics(): { heap_size_limit: number };
+  getHeapStatistics(): { heap_size_limit: number; external_memory: number };
   getHeapSpaceStatistics(): Space[];
+}
+
+interface Process {
+  readonly env: Record<string, string>;
+  readonly execArgv: string[];
+  /** Without a limit, 0 or 2^64. */
+  constrainedMemory(): number;
 }
 
 interface PerfHooks {
@@ -57,21 +77,27 @@ export function processHeap(): Heap | undefined {
   const hooks = builtin("node:perf_hooks") as PerfHooks | undefined;
   if (found !== undefined || !hooks?.PerformanceObserver.supportedEntryTypes?.includes("gc")) return found;
   const v8 = builtin("node:v8") as V8;
-  const { env, execArgv } = builtin("node:process") as { env: Record<string, string>; execArgv: string[] };
+  const process = builtin("node:process") as Process;
   const worker = builtin("node:worker_threads") as { resourceLimits?: { maxOldGenerationSizeMb?: number } };
+  const { limit, forBuffers } = fitToContainer(
+    oldGenerationLimit(
+      v8.getHeapStatistics().heap_size_limit,
+      [process.env["NODE_OPTIONS"], ...process.execArgv].join(" "),
+      worker.resourceLimits?.maxOldGenerationSizeMb,
+    ),
+    process.constrainedMemory() || Infinity,
+  );
   let sizes = { used: 0, reserved: 0 };
   let readAt = -Infinity;
   const read = (): typeof sizes => {
     const now = hooks.performance.now();
-    if (now - readAt >= READING_MS) [sizes, readAt] = [sizesOf(v8.getHeapSpaceStatistics()), now];
+    if (now - readAt < READING_MS) return sizes;
+    const buffers = Math.max(0, v8.getHeapStatistics().external_memory - forBuffers);
+    [sizes, readAt] = [sizesOf(v8.getHeapSpaceStatistics(), buffers), now];
     return sizes;
   };
   return (found = {
-    limit: oldGenerationLimit(
-      v8.getHeapStatistics().heap_size_limit,
-      [env["NODE_OPTIONS"], ...execArgv].join(" "),
-      worker.resourceLimits?.maxOldGenerationSizeMb,
-    ),
+    limit,
     used: () => read().used,
     reserved: () => read().reserved,
     onCollected(listener) {
