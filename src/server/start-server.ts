@@ -34,6 +34,7 @@ import { machineOf } from "./options/machine.ts";
 import type { ProcessOptions } from "./options/process-plan.ts";
 import { containerMemory, logMemoryBytes, memoryBounds, memoryShare } from "./options/memory.ts";
 import { type ConnectionBudget, processBudget } from "./listeners/connection-budget.ts";
+import { UploadTurns } from "./listeners/upload-turns.ts";
 import { canonicalFlags } from "./options/notification-flags.ts";
 import type { RespOptions } from "./options/resp-limits.ts";
 import { RespServer } from "./resp/server.ts";
@@ -486,7 +487,8 @@ function openHttp(
   const devPort = dev?.port ?? null;
   const console = { ...options.console, ...(devPort !== null && { dev: { port: devPort, here: false } }) };
   const http = { host, port, allowedHosts, corsOrigins, openMetrics, console, clientLimits, ...behind };
-  return startHttpServer(node, { ...http, ...(dev && { tickets: dev.tickets }) }, log);
+  const uploads = new UploadTurns(clientLimits.maxBufferedBytes);
+  return startHttpServer(node, { ...http, uploads, ...(dev && { tickets: dev.tickets }) }, log);
 }
 
 const respOptions = (

@@ -9,6 +9,7 @@ import type { Readable, Transform } from "node:stream";
 import { createBrotliDecompress, createGunzip, createInflate } from "node:zlib";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { decodeText, TextError } from "../../core/text/text.ts";
+import { LARGE_UPLOAD_BYTES, type UploadTurns } from "../listeners/upload-turns.ts";
 import { admitsJson, MAX_JSON_VALUES } from "./json.ts";
 import { HttpProblem, httpProblem, problem } from "./problems.ts";
 
@@ -54,6 +55,17 @@ export function refuseBodies(app: FastifyInstance): void {
     request.once("end", close);
     response.once("finish", close);
     return payload;
+  });
+}
+
+/** To be called before the routes are made. A body that does not state its length takes no turn. */
+export function readBodiesInTurns(app: FastifyInstance, uploads: UploadTurns): void {
+  app.addHook("preParsing", ({ headers }, { raw: response }, payload, done) => {
+    const bytes = Number(headers["content-length"] ?? 0);
+    if (bytes < LARGE_UPLOAD_BYTES) return done(null, payload);
+    const turn = uploads.join(bytes, () => done(null, payload));
+    response.once("close", turn.end);
+    if (!turn.isWaiting) done(null, payload);
   });
 }
 

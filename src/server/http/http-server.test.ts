@@ -6,6 +6,7 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { Logger } from "../../core/world.ts";
+import { UploadTurns } from "../listeners/upload-turns.ts";
 import { fakeNode, type FakeNode } from "./fake-node.testkit.ts";
 import { startHttpServer, type HttpServer } from "./http-server.ts";
 import { answerClientError } from "./problems.ts";
@@ -370,4 +371,30 @@ describe("listening and closing", () => {
     await expect(fetch(`${url}/health/live`)).rejects.toThrow("fetch failed");
     slow.destroy();
   });
+});
+
+it("reads a large body only in its turn, which ends with the response", async () => {
+  const uploads = new UploadTurns(0);
+  const [begin, end] = [Promise.withResolvers<() => void>(), Promise.withResolvers<void>()];
+  const join = vi.spyOn(uploads, "join").mockImplementation((_bytes, onTurn) => {
+    begin.resolve(onTurn);
+    return { isWaiting: true, end: end.resolve };
+  });
+  const settings = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [], uploads };
+  const server = await startHttpServer(fakeNode(), settings, log);
+  open.push(server);
+  const put = (bytes: number): Promise<Response> =>
+    fetch(`http://127.0.0.1:${server.address.port}/v1/keyspaces/default/keys/k`, {
+      method: "PUT",
+      body: new Uint8Array(bytes),
+    });
+  const answered = vi.fn<(response: Response) => void>();
+  const large = put(2 ** 20).then(answered);
+  const onTurn = await begin.promise;
+  const { status } = await put(1000);
+  expect(answered).not.toHaveBeenCalled();
+  onTurn();
+  await Promise.all([large, end.promise]);
+  expect(answered.mock.calls[0]![0].status).toBe(status);
+  expect(join).toHaveBeenCalledExactlyOnceWith(2 ** 20, onTurn);
 });

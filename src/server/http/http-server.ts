@@ -34,13 +34,14 @@ import { TLS_HANDSHAKE_MS, type TlsIdentity } from "../../io/transport/tls-socke
 import type { KvorumNode } from "../../node/api.ts";
 import { Holder } from "../backup/cluster/holder.ts";
 import type { ConnectionBudget } from "../listeners/connection-budget.ts";
+import type { UploadTurns } from "../listeners/upload-turns.ts";
 import { formatAddress } from "../options/notation.ts";
 import { Security } from "../security/security.ts";
 import { type AccessOptions, guardAccess } from "./access/access.ts";
 import { authenticate } from "./access/authentication.ts";
 import { type AdministrationOptions, serveAdministration } from "./admin/administration.ts";
 import { serveBackups } from "./admin/backup.ts";
-import { parseJson, readBody, refuseBodies } from "./body.ts";
+import { parseJson, readBodiesInTurns, readBody, refuseBodies } from "./body.ts";
 import { serveChannels } from "./channels/serve.ts";
 import { serveCluster } from "./cluster/serve.ts";
 import { type CommandOptions, serveCommands } from "./commands/routes.ts";
@@ -79,6 +80,8 @@ export interface HttpOptions extends AccessOptions, AdministrationOptions, Comma
   readonly clientLimits?: Partial<WebClientLimits>;
   /** Default: connections are not bounded. */
   readonly budget?: ConnectionBudget;
+  /** Default: all bodies are read at once. */
+  readonly uploads?: UploadTurns;
   /** Why the node will not serve again in this process; null: there is no such reason. */
   readonly fatalError?: () => Error | null;
 }
@@ -124,6 +127,7 @@ export function buildApp(
     for (const each of [method].flat()) onRoute(each, url);
   });
   if (options.budget !== undefined) boundConnections(app, options.budget);
+  if (options.uploads !== undefined) readBodiesInTurns(app, options.uploads);
   const security = options.security ?? new Security({ node, log });
   guardAccess(app, options, () => security.loginRequired && options.openMetrics !== true);
   const { console = DEFAULT_CONSOLE, tickets = new Tickets() } = options;

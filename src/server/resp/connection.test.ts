@@ -457,6 +457,15 @@ describe("clients that send faster than they read", () => {
     expect(await small.read()).toBeNull();
   });
 
+  test("a burst of large values beyond the limit of all buffers is stored in turns", async () => {
+    await running.close();
+    running = await startServer({ node, options: { maxBufferedBytes: 8 << 20 } });
+    const clients = await Promise.all(Array.from({ length: 8 }, () => running.connect()));
+    const value = "x".repeat(4 << 20);
+    const replies = await Promise.all(clients.map((each) => each.call("SET", "k", value)));
+    expect(replies).toEqual(clients.map(() => "+OK"));
+  });
+
   test("a client that goes away in the middle leaves nothing behind", async () => {
     node.held = [];
     client.write(Buffer.concat([["SET", "a", 1], ["GET", "a"], ["DBSIZE"]].map(encodeCommand)));

@@ -74,6 +74,7 @@ import { SubscriberOutput } from "./subscriber-output.ts";
 import { Span } from "./message-runs.ts";
 import { giveUpBehind } from "./silent-shards.ts";
 import { asTryAgain } from "./try-again.ts";
+import { LARGE_UPLOAD_BYTES, type UploadTurn } from "../listeners/upload-turns.ts";
 
 /** What a connection needs from its server beyond what commands may see. */
 export interface ConnectionHost extends ServerContext {
@@ -159,6 +160,7 @@ export class RespConnection implements MultiClient {
   #replyBytes = 0;
   /** This connection's contribution to the server's total of buffered bytes. */
   #reportedBytes = 0;
+  #upload: UploadTurn | null = null;
 
   #flushScheduled = false;
   #paused = false;
@@ -617,7 +619,23 @@ export class RespConnection implements MultiClient {
     this.#slots.clear();
     this.server.stats.bufferedBytes -= this.#reportedBytes;
     this.#reportedBytes = 0;
+    this.#upload?.end();
     this.server.closed(this);
+  }
+
+  /** A turn begins with a large argument, and ends once the large commands have been answered. */
+  #waitsForUploadTurn(): boolean {
+    const { expected } = this.#parser;
+    const turn = this.#upload;
+    if (turn === null) {
+      if (expected < LARGE_UPLOAD_BYTES) return false;
+      this.#upload = this.server.shared.uploads.join(expected, () => this.#settle());
+      return this.#upload.isWaiting;
+    }
+    if (this.inputBytes + expected >= LARGE_UPLOAD_BYTES) return turn.isWaiting;
+    this.#upload = null;
+    turn.end();
+    return false;
   }
 
   /** Enforces the client's limits. Call after anything that changes its buffers. */
@@ -634,7 +652,7 @@ export class RespConnection implements MultiClient {
     }
     const commands = this.#slots.length;
     const bytes = this.#inputBytes + this.#intake.bytes + unsent;
-    const held = this.#intake.isHolding;
+    const held = this.#waitsForUploadTurn() || this.#intake.isHolding;
     if (!this.#paused) {
       if (held || commands > options.maxPipelinedCommands || bytes > options.maxPipelinedBytes) {
         this.#paused = true;

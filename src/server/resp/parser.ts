@@ -118,6 +118,11 @@ export class RequestParser {
     return announced + spare + arrived + this.#inlineBytes + this.#carry.length;
   }
 
+  /** The bytes that are still to come of an argument that is kept. */
+  get expected(): number {
+    return this.#oversized === null ? this.#missing : 0;
+  }
+
   /** See `Gatherer.room`. */
   get room(): Uint8Array | null {
     return this.#argument.room;
