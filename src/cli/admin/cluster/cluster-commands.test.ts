@@ -98,7 +98,9 @@ describe("kvorum status", () => {
     expect(nobody.err()).toMatch(
       /no node answers at http:\/\/127\.0\.0\.1:2 \(connection refused\)\n.*kvorum dev/,
     );
-    const other = await resp("HTTP/1.1 200 OK\r\ncontent-length: 2\r\nconnection: close\r\n\r\nhi");
+    const page = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\nconnection: close\r\n\r\nhi";
+    // For the probe of the port, and for the request.
+    const other = await resp(page, page);
     const wrong = fakeProcess();
     expect(await wrong.run("status", "--url", other.address)).toBe(3);
     expect(wrong.err()).toContain("it is not a Kvorum node");
