@@ -255,18 +255,27 @@ export async function startServer(
     };
     held.releaseAll();
     const stopClaim = new StopClaim(node);
+    const uploads = new UploadTurns(options.limits.maxBufferedBytes);
     let resp: RespServer | null = null;
     const http =
       ports.http === null
         ? null
         : await openHttp(
-            { ...behind, holder, restarter, stopClaim, resp: () => resp, fatalError: () => fatal.error },
+            {
+              ...behind,
+              holder,
+              restarter,
+              stopClaim,
+              uploads,
+              resp: () => resp,
+              fatalError: () => fatal.error,
+            },
             options,
             ports.http,
             dev,
           );
     if (http !== null) opened.push(() => http.close());
-    const shared = new Shared(node, log, respOptions(options, budget), memoryShare(options, 16));
+    const shared = new Shared(node, log, respOptions(options, budget), memoryShare(options, 16), uploads);
     undo.push(async () => shared.hashSnapshots.close());
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
     if (ports.resp === null) {
@@ -477,7 +486,11 @@ function openHttp(
     log,
     ...behind
   }: EndpointDependencies &
-    CommandOptions & { readonly holder: Holder; readonly fatalError: () => Error | null },
+    CommandOptions & {
+      readonly holder: Holder;
+      readonly uploads: UploadTurns;
+      readonly fatalError: () => Error | null;
+    },
   options: ServerOptions,
   port: number,
   dev: DevLink | undefined,
@@ -487,8 +500,7 @@ function openHttp(
   const devPort = dev?.port ?? null;
   const console = { ...options.console, ...(devPort !== null && { dev: { port: devPort, here: false } }) };
   const http = { host, port, allowedHosts, corsOrigins, openMetrics, console, clientLimits, ...behind };
-  const uploads = new UploadTurns(clientLimits.maxBufferedBytes);
-  return startHttpServer(node, { ...http, uploads, ...(dev && { tickets: dev.tickets }) }, log);
+  return startHttpServer(node, { ...http, ...(dev && { tickets: dev.tickets }) }, log);
 }
 
 const respOptions = (

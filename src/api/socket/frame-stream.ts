@@ -15,6 +15,8 @@ import { takenBytesOf } from "./taken-bytes.ts";
 export interface FrameStreamOwner {
   /** A view of what was received: valid as long as it is held. */
   onFrame(frame: Uint8Array): void;
+  /** A part of a packet of `bytes` has arrived. A large frame has a packet to itself. */
+  onPart?(bytes: number): void;
   /** All sent bytes have been handed to the kernel. */
   onDrain(): void;
   /** The peer sends no more, or the connection is gone. Called once. */
@@ -106,6 +108,8 @@ export class FrameStream {
       this.#owner.onProblem(error.message);
       this.destroy();
     }
+    const { expected } = this.#decoder;
+    if (expected > 0 && !this.#closed) this.#owner.onPart?.(expected);
   }
 
   #onPacket(body: Uint8Array): boolean {

@@ -31,6 +31,11 @@ export class PacketDecoder {
     return this.#held.room;
   }
 
+  /** The size of the packet that has arrived in part; 0 if there is none. */
+  get expected(): number {
+    return this.#held.length > 0 ? this.#needed : 0;
+  }
+
   /** Throws `CodecError` for what cannot be a packet; the packets before it have been handed out. */
   push(chunk: Uint8Array, sink: PacketSink): void {
     const held = this.#held;

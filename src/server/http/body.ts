@@ -9,7 +9,7 @@ import type { Readable, Transform } from "node:stream";
 import { createBrotliDecompress, createGunzip, createInflate } from "node:zlib";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { decodeText, TextError } from "../../core/text/text.ts";
-import { LARGE_UPLOAD_BYTES, type UploadTurns } from "../listeners/upload-turns.ts";
+import { LARGE_UPLOAD_BYTES, type UploadTurn, type UploadTurns } from "../listeners/upload-turns.ts";
 import { admitsJson, MAX_JSON_VALUES } from "./json.ts";
 import { HttpProblem, httpProblem, problem } from "./problems.ts";
 
@@ -17,6 +17,10 @@ declare module "fastify" {
   interface FastifyRequest {
     /** For parsers, to which fastify gives only the request. */
     response: ServerResponse;
+  }
+  interface FastifyInstance {
+    /** Without it, all bodies are read at once. */
+    uploads?: UploadTurns;
   }
 }
 
@@ -58,21 +62,10 @@ export function refuseBodies(app: FastifyInstance): void {
   });
 }
 
-/** To be called before the routes are made. A body that does not state its length takes no turn. */
-export function readBodiesInTurns(app: FastifyInstance, uploads: UploadTurns): void {
-  app.addHook("preParsing", ({ headers }, { raw: response }, payload, done) => {
-    const bytes = Number(headers["content-length"] ?? 0);
-    if (bytes < LARGE_UPLOAD_BYTES) return done(null, payload);
-    const turn = uploads.join(bytes, () => done(null, payload));
-    response.once("close", turn.end);
-    if (!turn.isWaiting) done(null, payload);
-  });
-}
-
-/** No more than the limit is held in memory, whatever is sent. Never rejects. */
+/** No more than the limit is held in memory, whatever is sent. A large body waits for its turn. Never rejects. */
 export function readBody(
   payload: Readable,
-  headers: IncomingHttpHeaders,
+  { headers, response, server }: FastifyRequest,
   limit: BodyLimit,
 ): Promise<Buffer | HttpProblem> {
   return new Promise((resolve) => {
@@ -81,7 +74,16 @@ export function readBody(
     const unpack = Object.hasOwn(UNPACK, encoding) ? UNPACK[encoding]!() : null;
     const source = unpack ?? payload;
     const chunks: Buffer[] = [];
+    const stated =
+      isPlain && headers["content-length"] !== undefined ? Number(headers["content-length"]) : null;
     let length = 0;
+    let turn: UploadTurn | undefined;
+    const awaitTurn = (): void => {
+      turn = server.uploads?.join(stated ?? limit.bytes, () => source.resume());
+      if (turn === undefined) return;
+      response.once("close", turn.end);
+      if (turn.isWaiting) source.pause();
+    };
     const refuse = (why: HttpProblem): void => {
       source.off("data", onData);
       if (unpack !== null) payload.unpipe(unpack);
@@ -91,8 +93,9 @@ export function readBody(
     };
     const onData = (chunk: Buffer): void => {
       length += chunk.length;
-      if (length > limit.bytes) refuse(tooLarge(limit));
-      else chunks.push(chunk);
+      if (length > limit.bytes) return refuse(tooLarge(limit));
+      chunks.push(chunk);
+      if (turn === undefined && (stated ?? length) >= LARGE_UPLOAD_BYTES) awaitTurn();
     };
     payload.once("error", () => refuse(problem("bad-request", "The body is incomplete.")));
     if (!isPlain && unpack === null) {
@@ -104,7 +107,7 @@ export function readBody(
       );
       return;
     }
-    if (isPlain && Number(headers["content-length"] ?? 0) > limit.bytes) {
+    if (stated !== null && stated > limit.bytes) {
       refuse(tooLarge(limit));
       return;
     }

@@ -2,6 +2,7 @@ import { connect, createServer, type AddressInfo, Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { once } from "node:events";
+import { gzipSync } from "node:zlib";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import type { KvorumNode } from "../../node/api.ts";
@@ -373,28 +374,40 @@ describe("listening and closing", () => {
   });
 });
 
-it("reads a large body only in its turn, which ends with the response", async () => {
-  const uploads = new UploadTurns(0);
-  const [begin, end] = [Promise.withResolvers<() => void>(), Promise.withResolvers<void>()];
-  const join = vi.spyOn(uploads, "join").mockImplementation((_bytes, onTurn) => {
-    begin.resolve(onTurn);
-    return { isWaiting: true, end: end.resolve };
-  });
-  const settings = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [], uploads };
-  const server = await startHttpServer(fakeNode(), settings, log);
-  open.push(server);
-  const put = (bytes: number): Promise<Response> =>
-    fetch(`http://127.0.0.1:${server.address.port}/v1/keyspaces/default/keys/k`, {
-      method: "PUT",
-      body: new Uint8Array(bytes),
+const LARGE = new Uint8Array(2 ** 20);
+const MAX_VALUE_BYTES = fakeNode().keyspaces()[0]!.limits.maxValueBytes;
+
+it.for([
+  { kind: "states its length", sent: { body: LARGE }, bytes: LARGE.length },
+  { kind: "comes in chunks", sent: { body: new Blob([LARGE]).stream() }, bytes: MAX_VALUE_BYTES },
+  {
+    kind: "is compressed",
+    sent: { body: gzipSync(LARGE), headers: { "content-encoding": "gzip" } },
+    bytes: MAX_VALUE_BYTES,
+  },
+])(
+  "reads a large body that $kind only in its turn, which ends with the response",
+  async ({ sent, bytes }) => {
+    const uploads = new UploadTurns(0);
+    const [begin, end] = [Promise.withResolvers<() => void>(), Promise.withResolvers<void>()];
+    const join = vi.spyOn(uploads, "join").mockImplementation((_bytes, onTurn) => {
+      begin.resolve(onTurn);
+      return { isWaiting: true, end: end.resolve };
     });
-  const answered = vi.fn<(response: Response) => void>();
-  const large = put(2 ** 20).then(answered);
-  const onTurn = await begin.promise;
-  const { status } = await put(1000);
-  expect(answered).not.toHaveBeenCalled();
-  onTurn();
-  await Promise.all([large, end.promise]);
-  expect(answered.mock.calls[0]![0].status).toBe(status);
-  expect(join).toHaveBeenCalledExactlyOnceWith(2 ** 20, onTurn);
-});
+    const settings = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [], uploads };
+    const server = await startHttpServer(fakeNode(), settings, log);
+    open.push(server);
+    const url = `http://127.0.0.1:${server.address.port}/v1/keyspaces/default/keys/k`;
+    const put = (request: RequestInit): Promise<Response> =>
+      fetch(url, { method: "PUT", duplex: "half", ...request });
+    const answered = vi.fn<(response: Response) => void>();
+    const large = put(sent).then(answered);
+    const onTurn = await begin.promise;
+    const { status } = await put({ body: new Blob(["small"]).stream() });
+    expect(answered).not.toHaveBeenCalled();
+    onTurn();
+    await Promise.all([large, end.promise]);
+    expect(answered.mock.calls[0]![0].status).toBe(status);
+    expect(join).toHaveBeenCalledExactlyOnceWith(bytes, onTurn);
+  },
+);

@@ -41,7 +41,7 @@ import { type AccessOptions, guardAccess } from "./access/access.ts";
 import { authenticate } from "./access/authentication.ts";
 import { type AdministrationOptions, serveAdministration } from "./admin/administration.ts";
 import { serveBackups } from "./admin/backup.ts";
-import { parseJson, readBodiesInTurns, readBody, refuseBodies } from "./body.ts";
+import { parseJson, readBody, refuseBodies } from "./body.ts";
 import { serveChannels } from "./channels/serve.ts";
 import { serveCluster } from "./cluster/serve.ts";
 import { type CommandOptions, serveCommands } from "./commands/routes.ts";
@@ -127,7 +127,7 @@ export function buildApp(
     for (const each of [method].flat()) onRoute(each, url);
   });
   if (options.budget !== undefined) boundConnections(app, options.budget);
-  if (options.uploads !== undefined) readBodiesInTurns(app, options.uploads);
+  if (options.uploads !== undefined) app.decorate("uploads", options.uploads);
   const security = options.security ?? new Security({ node, log });
   guardAccess(app, options, () => security.loginRequired && options.openMetrics !== true);
   const { console = DEFAULT_CONSOLE, tickets = new Tickets() } = options;
@@ -184,7 +184,7 @@ export function bareApp(
       payload.resume();
       return undefined;
     }
-    const body = await readBody(payload, request.headers, ADMIN_BODY);
+    const body = await readBody(payload, request, ADMIN_BODY);
     return body instanceof Buffer ? parseJson(body, request) : body;
   });
   app.server.on("checkExpectation", answerExpectation);

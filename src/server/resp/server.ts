@@ -271,6 +271,7 @@ export class RespServer implements ConnectionHost {
       log,
       security,
       limits,
+      uploads: this.shared.uploads,
       stats,
       detached: (client) => {
         this.#attached.delete(client);

@@ -43,12 +43,13 @@ export class Shared {
     log: Logger,
     options: Partial<RespOptions> = {},
     maxTrackingBytes = Infinity,
+    uploads?: UploadTurns,
   ) {
     this.notifications = new Notifications(node, log);
     this.usage = new UsageFigures(node);
     this.expiryCounts = new ExpiryCounts(node);
     this.options = { ...DEFAULT_OPTIONS, ...options };
-    this.uploads = new UploadTurns(this.options.maxBufferedBytes);
+    this.uploads = uploads ?? new UploadTurns(this.options.maxBufferedBytes);
     this.allClients = new AllClients(node);
     this.cursors = new CursorTable(node, this.options.maxCursors);
     this.hashSnapshots = new HashSnapshots(node);

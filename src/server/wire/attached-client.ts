@@ -3,7 +3,7 @@
  * complete, in any order, so a leaderless shard does not block the others.
  *
  * Reading pauses while too much is unanswered or unsent, and resumes when half of that has drained. It also
- * pauses while frames wait for the user's rate.
+ * pauses while frames wait for the user's rate, and while a large one waits for its turn.
  */
 import type { FasterNodes } from "../../api/transport.ts";
 import type { AdminResult } from "../../api/admin.ts";
@@ -26,6 +26,7 @@ import type { ForwardedRequest } from "../../node/network/peers/frames.ts";
 import type { Bytes } from "../../core/encoding/pieces.ts";
 import { ChannelSession, encodeAround } from "../../node/requests/channel-session.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
+import { LARGE_UPLOAD_BYTES, type UploadTurn, type UploadTurns } from "../listeners/upload-turns.ts";
 import { ARGUMENT_OVERHEAD, MANY_VALUES, MAX_VALUES } from "../options/heap.ts";
 import { parseAdminRequest } from "../schemas/admin.ts";
 import type { Access, Need } from "../security/access.ts";
@@ -59,6 +60,8 @@ export interface AttachedHost {
     /** A client with more unsent bytes than this is disconnected. */
     readonly maxOutputBytes: number;
   };
+  /** For streams that report the parts of a frame. */
+  readonly uploads?: UploadTurns;
   readonly stats: { commands: number; protocolErrors: number; slowClientsClosed: number };
   detached(client: AttachedClient): void;
 }
@@ -91,7 +94,7 @@ export interface ClientStream {
 
 /** A client is told of moved keys at most this often. */
 const MOVES_INTERVAL_MS = 100;
-/** A throttled client's pings wait too, so it gets a frame this often, or it would take the node for dead. */
+/** A delayed client's pings wait too, so it gets a frame this often, or it would take the node for dead. */
 const KEEPALIVE_MS = 1_000;
 /** Ids begin at 1, and clients ignore an answer that they do not await. */
 const KEEPALIVE: NodeMessage = { type: "admin-result", id: 0, result: { ok: true, detail: "" } };
@@ -108,6 +111,8 @@ export class AttachedClient implements FrameStreamOwner {
   /** Frames that wait for the user's rate, from `#nextDelayed` on. Empty if none does. */
   #delayed: Uint8Array[] = [];
   #nextDelayed = 0;
+  /** The turn of the large frame that is arriving. */
+  #upload: UploadTurn | undefined;
   #keepalive: NodeJS.Timeout | undefined;
   #requests = 0;
   #requestBytes = 0;
@@ -146,6 +151,12 @@ export class AttachedClient implements FrameStreamOwner {
     this.#stream.destroy();
   }
 
+  onPart(bytes: number): void {
+    if (bytes < LARGE_UPLOAD_BYTES || this.#upload !== undefined) return;
+    this.#upload = this.#host.uploads?.join(bytes, () => this.#settle());
+    this.#settle();
+  }
+
   onFrame(frame: Uint8Array): void {
     const { throttle } = this.#who;
     if (this.#delayed.length > 0) this.#delayed.push(frame);
@@ -153,12 +164,16 @@ export class AttachedClient implements FrameStreamOwner {
     else {
       this.#delayed.push(frame);
       throttle.wait(frame.length, this.#onTurn);
-      this.#keepalive = setInterval(
-        () => this.#stream.send(encodeNodeMessage(KEEPALIVE)),
-        KEEPALIVE_MS,
-      ).unref();
       this.#settle();
     }
+    this.#takeUpload()?.end();
+  }
+
+  /** A request that runs takes over the turn, and ends it with its answer. Any other frame ends it at once. */
+  #takeUpload(): UploadTurn | undefined {
+    const turn = this.#upload;
+    this.#upload = undefined;
+    return turn;
   }
 
   readonly #onTurn = (): void => {
@@ -173,9 +188,16 @@ export class AttachedClient implements FrameStreamOwner {
 
   #dropDelayed(): void {
     this.#who.throttle?.cancel(this.#onTurn);
-    clearInterval(this.#keepalive);
     this.#delayed = [];
     this.#nextDelayed = 0;
+  }
+
+  #keepAlive(isDelayed: boolean): void {
+    if (isDelayed === (this.#keepalive !== undefined)) return;
+    clearInterval(this.#keepalive);
+    this.#keepalive = isDelayed
+      ? setInterval(() => this.#stream.send(encodeNodeMessage(KEEPALIVE)), KEEPALIVE_MS).unref()
+      : undefined;
   }
 
   /** The frame has counted as one request already. */
@@ -240,6 +262,8 @@ export class AttachedClient implements FrameStreamOwner {
 
   onClose(): void {
     this.#dropDelayed();
+    this.#takeUpload()?.end();
+    this.#keepAlive(false);
     this.#watches.closeAll();
     this.#channels?.close();
     this.#relay?.onConnectionLost();
@@ -266,11 +290,14 @@ export class AttachedClient implements FrameStreamOwner {
         leader: null,
       });
     this.#begin(bytes, values);
+    // A delayed request must leave the turn to the frame that is arriving.
+    const upload = this.#delayed.length > 0 ? undefined : this.#takeUpload();
     if (operation.kind === "transaction") this.#chargeBatch(operation.calls.length);
     runCall(this.#host.node, this.#who.access(), request, (reply, told) => {
       const seen = told || (this.#host.node.hasMovingSlots(group) ? SEEN_ELSEWHERE : 0);
       if (told === null) this.#tellMoves();
       this.#finish(bytes, values);
+      upload?.end();
       const leader = nextToAsk(this.#host.node, group);
       const answer = encodeNodeMessage({ type: "reply", id, reply, seen, leader });
       if (answer.length <= MAX_FRAME_BYTES) this.#sendFrame(answer);
@@ -461,7 +488,8 @@ export class AttachedClient implements FrameStreamOwner {
       return;
     }
     const bytes = this.#requestBytes + this.#values * ARGUMENT_OVERHEAD + unsent;
-    const isDelayed = this.#delayed.length > 0;
+    const isDelayed = this.#delayed.length > 0 || this.#upload?.isWaiting === true;
+    this.#keepAlive(isDelayed);
     if (!this.#paused) {
       if (isDelayed || this.#requests > maxPipelinedCommands || bytes > maxPipelinedBytes) {
         this.#paused = true;

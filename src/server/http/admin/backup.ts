@@ -345,8 +345,8 @@ export function serveBackups(app: FastifyInstance, holder: Holder, authenticatio
   const parts = { backups: new Backups(holder), restores: new Restores(holder.node) };
   void app.register(async (scope) => {
     scope.removeAllContentTypeParsers();
-    scope.addContentTypeParser("*", ({ headers }: FastifyRequest, payload: IncomingMessage) =>
-      readBody(payload, headers, BODY),
+    scope.addContentTypeParser("*", (request: FastifyRequest, payload: IncomingMessage) =>
+      readBody(payload, request, BODY),
     );
     for (const route of BACKUP_ROUTES)
       scope.post(route.path, async (request, reply) => {

@@ -136,7 +136,7 @@ export function serveChannels(app: FastifyInstance, node: KvorumNode, authentica
   void app.register(async (inner) => {
     inner.removeAllContentTypeParsers();
     inner.addContentTypeParser("*", async (request: FastifyRequest, payload: IncomingMessage) => {
-      const body = await readBody(payload, request.headers, MESSAGE_BODY);
+      const body = await readBody(payload, request, MESSAGE_BODY);
       return body instanceof Buffer ? parseJson(body, request) : body;
     });
     inner.post(publish.path, async (request) => {

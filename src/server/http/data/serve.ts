@@ -39,7 +39,7 @@ export function serveData(app: FastifyInstance, node: KvorumNode, authentication
         }
         const limit =
           keyspace === null ? TRANSACTION_LIMIT : takesBytes ? valueLimit(keyspace) : jsonLimit(keyspace);
-        const body = await readBody(payload, request.headers, limit);
+        const body = await readBody(payload, request, limit);
         return takesBytes || body instanceof HttpProblem ? body : parseJson(body, request);
       });
       const endpoint = { node, authentication, polls };

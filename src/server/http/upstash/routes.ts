@@ -112,8 +112,8 @@ export function serveUpstash(
   void app.register(async (inner) => {
     // `curl -d` calls its body a form. A real form of another origin is refused by its Origin header.
     inner.removeAllContentTypeParsers();
-    inner.addContentTypeParser("*", async ({ headers }: FastifyRequest, payload: IncomingMessage) =>
-      readBody(payload, headers, BODY),
+    inner.addContentTypeParser("*", async (request: FastifyRequest, payload: IncomingMessage) =>
+      readBody(payload, request, BODY),
     );
     // Only the errors of the HTTP endpoint are sent as objects.
     inner.addHook("preSerialization", async (_request, _reply, { error }: ErrorBody) => ({
