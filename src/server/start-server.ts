@@ -34,7 +34,7 @@ import { machineOf } from "./options/machine.ts";
 import type { ProcessOptions } from "./options/process-plan.ts";
 import { containerMemory, logMemoryBytes, memoryBounds, memoryShare } from "./options/memory.ts";
 import { type ConnectionBudget, processBudget } from "./listeners/connection-budget.ts";
-import { UploadTurns } from "./listeners/upload-turns.ts";
+import { type Transfers, transfersWithin } from "./listeners/transfers.ts";
 import { canonicalFlags } from "./options/notification-flags.ts";
 import type { RespOptions } from "./options/resp-limits.ts";
 import { RespServer } from "./resp/server.ts";
@@ -255,7 +255,7 @@ export async function startServer(
     };
     held.releaseAll();
     const stopClaim = new StopClaim(node);
-    const uploads = new UploadTurns(options.limits.maxBufferedBytes);
+    const transfers = transfersWithin(options.limits.maxBufferedBytes);
     let resp: RespServer | null = null;
     const http =
       ports.http === null
@@ -266,7 +266,7 @@ export async function startServer(
               holder,
               restarter,
               stopClaim,
-              uploads,
+              transfers,
               resp: () => resp,
               fatalError: () => fatal.error,
             },
@@ -275,7 +275,7 @@ export async function startServer(
             dev,
           );
     if (http !== null) opened.push(() => http.close());
-    const shared = new Shared(node, log, respOptions(options, budget), memoryShare(options, 16), uploads);
+    const shared = new Shared(node, log, respOptions(options, budget), memoryShare(options, 16), transfers);
     undo.push(async () => shared.hashSnapshots.close());
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
     if (ports.resp === null) {
@@ -488,7 +488,7 @@ function openHttp(
   }: EndpointDependencies &
     CommandOptions & {
       readonly holder: Holder;
-      readonly uploads: UploadTurns;
+      readonly transfers: Transfers;
       readonly fatalError: () => Error | null;
     },
   options: ServerOptions,

@@ -9,7 +9,8 @@ import type { Readable, Transform } from "node:stream";
 import { createBrotliDecompress, createGunzip, createInflate } from "node:zlib";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { decodeText, TextError } from "../../core/text/text.ts";
-import { LARGE_UPLOAD_BYTES, type UploadTurn, type UploadTurns } from "../listeners/upload-turns.ts";
+import type { Transfers } from "../listeners/transfers.ts";
+import { LARGE_UPLOAD_BYTES, type UploadTurn } from "../listeners/upload-turns.ts";
 import { admitsJson, MAX_JSON_VALUES } from "./json.ts";
 import { HttpProblem, httpProblem, problem } from "./problems.ts";
 
@@ -19,8 +20,7 @@ declare module "fastify" {
     response: ServerResponse;
   }
   interface FastifyInstance {
-    /** Without it, all bodies are read at once. */
-    uploads?: UploadTurns;
+    transfers: Transfers;
   }
 }
 
@@ -79,8 +79,7 @@ export function readBody(
     let length = 0;
     let turn: UploadTurn | undefined;
     const awaitTurn = (): void => {
-      turn = server.uploads?.join(stated ?? limit.bytes, () => source.resume());
-      if (turn === undefined) return;
+      turn = server.transfers.uploads.join(stated ?? limit.bytes, () => source.resume());
       response.once("close", turn.end);
       if (turn.isWaiting) source.pause();
     };

@@ -7,7 +7,8 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { nodeId } from "../../core/ids.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { Logger } from "../../core/world.ts";
-import { UploadTurns } from "../listeners/upload-turns.ts";
+import { transfersWithin } from "../listeners/transfers.ts";
+import { FakeNode as StoringNode } from "../resp/fake-node.testkit.ts";
 import { fakeNode, type FakeNode } from "./fake-node.testkit.ts";
 import { startHttpServer, type HttpServer } from "./http-server.ts";
 import { answerClientError } from "./problems.ts";
@@ -388,13 +389,13 @@ it.for([
 ])(
   "reads a large body that $kind only in its turn, which ends with the response",
   async ({ sent, bytes }) => {
-    const uploads = new UploadTurns(0);
+    const transfers = transfersWithin(0);
     const [begin, end] = [Promise.withResolvers<() => void>(), Promise.withResolvers<void>()];
-    const join = vi.spyOn(uploads, "join").mockImplementation((_bytes, onTurn) => {
+    const join = vi.spyOn(transfers.uploads, "join").mockImplementation((_bytes, onTurn) => {
       begin.resolve(onTurn);
       return { isWaiting: true, end: end.resolve };
     });
-    const settings = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [], uploads };
+    const settings = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [], transfers };
     const server = await startHttpServer(fakeNode(), settings, log);
     open.push(server);
     const url = `http://127.0.0.1:${server.address.port}/v1/keyspaces/default/keys/k`;
@@ -411,3 +412,23 @@ it.for([
     expect(join).toHaveBeenCalledExactlyOnceWith(bytes, onTurn);
   },
 );
+
+it("refuses a large read while replies fill the room, and frees the room of a reply once it is sent", async () => {
+  const transfers = transfersWithin(4 * LARGE.length);
+  const settings = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [], transfers };
+  const server = await startHttpServer(new StoringNode(), settings, log);
+  open.push(server);
+  const keys = `http://127.0.0.1:${server.address.port}/v1/keyspaces/default/keys`;
+  await fetch(`${keys}/large`, { method: "PUT", body: LARGE });
+  await fetch(`${keys}/small`, { method: "PUT", body: "v" });
+  transfers.replies.take(LARGE.length + 1);
+  const refused = await fetch(`${keys}/large`);
+  expect([refused.status, await refused.json()]).toMatchObject([503, { error: { code: "overloaded" } }]);
+  expect(await (await fetch(`${keys}/small`)).text()).toBe("v");
+  transfers.replies.release(1);
+  const take = vi.spyOn(transfers.replies, "take");
+  expect(await (await fetch(`${keys}/large`)).bytes()).toHaveLength(LARGE.length);
+  expect(take).toHaveBeenCalledExactlyOnceWith(LARGE.length);
+  transfers.replies.release(LARGE.length);
+  await expect.poll(() => transfers.replies.fits(Infinity)).toBe(true);
+});

@@ -34,7 +34,8 @@ import { TLS_HANDSHAKE_MS, type TlsIdentity } from "../../io/transport/tls-socke
 import type { KvorumNode } from "../../node/api.ts";
 import { Holder } from "../backup/cluster/holder.ts";
 import type { ConnectionBudget } from "../listeners/connection-budget.ts";
-import type { UploadTurns } from "../listeners/upload-turns.ts";
+import { type Transfers, transfersWithin } from "../listeners/transfers.ts";
+import { DEFAULT_OPTIONS } from "../options/resp-limits.ts";
 import { formatAddress } from "../options/notation.ts";
 import { Security } from "../security/security.ts";
 import { type AccessOptions, guardAccess } from "./access/access.ts";
@@ -80,8 +81,8 @@ export interface HttpOptions extends AccessOptions, AdministrationOptions, Comma
   readonly clientLimits?: Partial<WebClientLimits>;
   /** Default: connections are not bounded. */
   readonly budget?: ConnectionBudget;
-  /** Default: all bodies are read at once. */
-  readonly uploads?: UploadTurns;
+  /** Default: bounds for this server alone. */
+  readonly transfers?: Transfers;
   /** Why the node will not serve again in this process; null: there is no such reason. */
   readonly fatalError?: () => Error | null;
 }
@@ -122,12 +123,11 @@ export function buildApp(
   log: Logger,
   onRoute: (method: string, url: string) => void = () => undefined,
 ): FastifyInstance {
-  const app = bareApp(log, options.tls, rewriteUpstashUrl, () => node.isCutOff());
+  const app = bareApp(log, options.tls, rewriteUpstashUrl, () => node.isCutOff(), options.transfers);
   app.addHook("onRoute", ({ method, url }) => {
     for (const each of [method].flat()) onRoute(each, url);
   });
   if (options.budget !== undefined) boundConnections(app, options.budget);
-  if (options.uploads !== undefined) app.decorate("uploads", options.uploads);
   const security = options.security ?? new Security({ node, log });
   guardAccess(app, options, () => security.loginRequired && options.openMetrics !== true);
   const { console = DEFAULT_CONSOLE, tickets = new Tickets() } = options;
@@ -156,6 +156,7 @@ export function bareApp(
   tls?: TlsIdentity,
   rewriteUrl?: (request: IncomingMessage) => string,
   isCutOff: () => boolean = () => false,
+  transfers: Transfers = transfersWithin(DEFAULT_OPTIONS.maxBufferedBytes),
 ): FastifyInstance {
   const http = { maxHeaderSize: MAX_HEADER_BYTES, headersTimeout: HEADERS_TIMEOUT_MS };
   const settings = {
@@ -190,6 +191,7 @@ export function bareApp(
   app.server.on("checkExpectation", answerExpectation);
   answerProblems(app, log, isCutOff);
   refuseBodies(app);
+  app.decorate("transfers", transfers);
   return app;
 }
 

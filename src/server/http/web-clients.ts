@@ -57,6 +57,7 @@ export function serveWebClients(
     security,
     log,
     limits,
+    transfers: app.transfers,
     stats: { commands: 0, protocolErrors: 0, slowClientsClosed: 0 },
     detached: (client) => void clients.delete(client),
   };

@@ -629,7 +629,7 @@ export class RespConnection implements MultiClient {
     const turn = this.#upload;
     if (turn === null) {
       if (expected < LARGE_UPLOAD_BYTES) return false;
-      this.#upload = this.server.shared.uploads.join(expected, () => this.#settle());
+      this.#upload = this.server.shared.transfers.uploads.join(expected, () => this.#settle());
       return this.#upload.isWaiting;
     }
     if (this.inputBytes + expected >= LARGE_UPLOAD_BYTES) return turn.isWaiting;

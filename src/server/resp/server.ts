@@ -271,7 +271,7 @@ export class RespServer implements ConnectionHost {
       log,
       security,
       limits,
-      uploads: this.shared.uploads,
+      transfers: this.shared.transfers,
       stats,
       detached: (client) => {
         this.#attached.delete(client);

@@ -1,7 +1,7 @@
 /** State shared by all RESP endpoints of a node, so that CONFIG SET and statistics cover all of them. */
 import type { Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import { UploadTurns } from "../listeners/upload-turns.ts";
+import { type Transfers, transfersWithin } from "../listeners/transfers.ts";
 import { Monitoring } from "./monitoring/monitoring.ts";
 import { Notifications } from "./notifications/notifications.ts";
 import { DEFAULT_OPTIONS, type RespOptions } from "../options/resp-limits.ts";
@@ -22,7 +22,7 @@ export class Shared {
   readonly writeTurns = new WriteTurns();
   readonly options: RespOptions;
   readonly load: Load;
-  readonly uploads: UploadTurns;
+  readonly transfers: Transfers;
   readonly pause = new ClientPause();
   readonly allClients: AllClients;
   readonly cursors: CursorTable;
@@ -43,13 +43,13 @@ export class Shared {
     log: Logger,
     options: Partial<RespOptions> = {},
     maxTrackingBytes = Infinity,
-    uploads?: UploadTurns,
+    transfers?: Transfers,
   ) {
     this.notifications = new Notifications(node, log);
     this.usage = new UsageFigures(node);
     this.expiryCounts = new ExpiryCounts(node);
     this.options = { ...DEFAULT_OPTIONS, ...options };
-    this.uploads = uploads ?? new UploadTurns(this.options.maxBufferedBytes);
+    this.transfers = transfers ?? transfersWithin(this.options.maxBufferedBytes);
     this.allClients = new AllClients(node);
     this.cursors = new CursorTable(node, this.options.maxCursors);
     this.hashSnapshots = new HashSnapshots(node);

@@ -220,6 +220,34 @@ test("a reply too large for a frame becomes an error, and the connection stays o
   expect(byId.get(10)).toBe(size);
 });
 
+test.for(["reads", "leaves"])(
+  "a large read is refused while replies fill the room, until their client %s",
+  async (how) => {
+    await running.close();
+    running = await startServer({ node, options: { maxBufferedBytes: 16 << 20 } });
+    const room = running.server.shared.transfers.replies;
+    const [slow, other] = [await attach(), await attach()];
+    const [group, size] = [node.groupOf("{h}1"), 1 << 20];
+    const ask = async (...words: [string, ...string[]]): Promise<unknown> => {
+      const id = replies(other).length + 1;
+      other.command(id, group, ...words);
+      await other.until(() => replies(other).length === id);
+      return replies(other).at(-1)!.reply;
+    };
+    await ask("set", "{h}1", "x".repeat(size));
+    slow.stream.pause();
+    slow.command(1, group, "mget", ...Array<string>(40).fill("{h}1"));
+    await expect.poll(() => room.fits(size)).toBe(false);
+    expect(await ask("get", "{h}1")).toMatchObject({ code: "overloaded" });
+    expect(await ask("strlen", "{h}1")).toBe(size);
+    expect(await ask("getset", "{h}1", "y".repeat(size))).toHaveLength(size);
+    if (how === "reads") slow.stream.resume();
+    else slow.socket.resetAndDestroy();
+    await expect.poll(() => room.fits(Infinity)).toBe(true);
+    expect(await ask("get", "{h}1")).toHaveLength(size);
+  },
+);
+
 test("a malformed frame closes only the sender's connection", async () => {
   const client = await attach();
   client.stream.send(Uint8Array.of(99, 1, 2));
@@ -343,10 +371,12 @@ test("a client is told once that a node gives way, and once that it has returned
 test("a large request is read only in its turn, with heartbeats meanwhile, and its answer ends the turn", async () => {
   const [begin, end] = [Promise.withResolvers<() => void>(), vi.fn<() => void>()];
   const turn = { isWaiting: true, end };
-  const join = vi.spyOn(running.server.shared.uploads, "join").mockImplementation((_bytes, onTurn) => {
-    begin.resolve(onTurn);
-    return turn;
-  });
+  const join = vi
+    .spyOn(running.server.shared.transfers.uploads, "join")
+    .mockImplementation((_bytes, onTurn) => {
+      begin.resolve(onTurn);
+      return turn;
+    });
   const [client, other] = [await attach(), await attach()];
   const repliesOf = ({ received }: Attached): number =>
     received.filter(({ type }) => type === "reply").length;

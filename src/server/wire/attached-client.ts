@@ -26,7 +26,9 @@ import type { ForwardedRequest } from "../../node/network/peers/frames.ts";
 import type { Bytes } from "../../core/encoding/pieces.ts";
 import { ChannelSession, encodeAround } from "../../node/requests/channel-session.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
-import { LARGE_UPLOAD_BYTES, type UploadTurn, type UploadTurns } from "../listeners/upload-turns.ts";
+import { LARGE_REPLY_BYTES, NO_ROOM_FOR_REPLY } from "../listeners/reply-room.ts";
+import type { Transfers } from "../listeners/transfers.ts";
+import { LARGE_UPLOAD_BYTES, type UploadTurn } from "../listeners/upload-turns.ts";
 import { ARGUMENT_OVERHEAD, MANY_VALUES, MAX_VALUES } from "../options/heap.ts";
 import { parseAdminRequest } from "../schemas/admin.ts";
 import type { Access, Need } from "../security/access.ts";
@@ -60,8 +62,7 @@ export interface AttachedHost {
     /** A client with more unsent bytes than this is disconnected. */
     readonly maxOutputBytes: number;
   };
-  /** For streams that report the parts of a frame. */
-  readonly uploads?: UploadTurns;
+  readonly transfers: Transfers;
   readonly stats: { commands: number; protocolErrors: number; slowClientsClosed: number };
   detached(client: AttachedClient): void;
 }
@@ -113,6 +114,9 @@ export class AttachedClient implements FrameStreamOwner {
   #nextDelayed = 0;
   /** The turn of the large frame that is arriving. */
   #upload: UploadTurn | undefined;
+  /** This client's part of `transfers.replies`. */
+  #replyBytes = 0;
+  #isClosed = false;
   #keepalive: NodeJS.Timeout | undefined;
   #requests = 0;
   #requestBytes = 0;
@@ -153,7 +157,7 @@ export class AttachedClient implements FrameStreamOwner {
 
   onPart(bytes: number): void {
     if (bytes < LARGE_UPLOAD_BYTES || this.#upload !== undefined) return;
-    this.#upload = this.#host.uploads?.join(bytes, () => this.#settle());
+    this.#upload = this.#host.transfers.uploads.join(bytes, () => this.#settle());
     this.#settle();
   }
 
@@ -264,6 +268,8 @@ export class AttachedClient implements FrameStreamOwner {
     this.#dropDelayed();
     this.#takeUpload()?.end();
     this.#keepAlive(false);
+    this.#isClosed = true;
+    this.#releaseReplies(0);
     this.#watches.closeAll();
     this.#channels?.close();
     this.#relay?.onConnectionLost();
@@ -300,11 +306,29 @@ export class AttachedClient implements FrameStreamOwner {
       upload?.end();
       const leader = nextToAsk(this.#host.node, group);
       const answer = encodeNodeMessage({ type: "reply", id, reply, seen, leader });
-      if (answer.length <= MAX_FRAME_BYTES) this.#sendFrame(answer);
-      else this.#send({ type: "reply", id, reply: tooLong(request, answer.length), seen, leader });
+      const refusal = answer.length < LARGE_REPLY_BYTES ? null : this.#admitReply(request, answer.length);
+      if (refusal === null) this.#sendFrame(answer);
+      else this.#send({ type: "reply", id, reply: refusal, seen, leader });
       this.#settle();
       this.#closeWhenDone();
     });
+  }
+
+  /** Takes room for a large reply, or returns the error to send in its place. */
+  #admitReply(request: ForwardedRequest, bytes: number): Failure | null {
+    const { replies } = this.#host.transfers;
+    if (bytes > MAX_FRAME_BYTES) return tooLong(request, bytes);
+    if (this.#isClosed) return null;
+    if (!request.write && !replies.fits(bytes)) return NO_ROOM_FOR_REPLY;
+    replies.take(bytes);
+    this.#replyBytes += bytes;
+    return null;
+  }
+
+  #releaseReplies(unsent: number): void {
+    if (this.#replyBytes <= unsent) return;
+    this.#host.transfers.replies.release(this.#replyBytes - unsent);
+    this.#replyBytes = unsent;
   }
 
   /** An answer without a position may mean that the client has named a shard which the key has left. */
@@ -481,6 +505,7 @@ export class AttachedClient implements FrameStreamOwner {
   #settle(): void {
     const { maxOutputBytes, maxPipelinedBytes, maxPipelinedCommands } = this.#host.limits;
     const unsent = this.#stream.unsentBytes;
+    this.#releaseReplies(unsent);
     if (unsent > maxOutputBytes) {
       this.#host.stats.slowClientsClosed++;
       this.onProblem(`${unsent} bytes of replies wait for it (limit ${maxOutputBytes})`);

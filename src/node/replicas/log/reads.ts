@@ -17,6 +17,7 @@ import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import { indexOf } from "../../../core/replication/seen.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Clock } from "../../../core/world.ts";
+import { sizeOfReply } from "../../../data/engine/limits/meter.ts";
 import type { Blocker } from "../../../data/engine/transactions/holds.ts";
 import type { AttemptId } from "../../../data/engine/log/transaction-steps.ts";
 import type { Applier, EarlyStep, ReadRun, RunStep } from "../hosting/applier.ts";
@@ -41,6 +42,8 @@ const MAX_LOADING = 4;
 
 /** After this long, the remaining reads wait for the next turn, so that many slow ones do not add up. */
 const MAX_SERVING_MS = 20;
+/** So they do after replies of this size, which are all held until they are handed on together. */
+const MAX_SERVED_BYTES = 8 * 1024 * 1024;
 /** Reads of constant cost are too quick to read the clock after each. */
 const READS_PER_CLOCK_CHECK = 16;
 
@@ -296,6 +299,7 @@ export class Reads {
     if (due.length === this.#waiting.length) this.#waiting.length = 0;
     else this.#waiting = this.#waiting.filter((waiting) => !this.#isServable(waiting));
     let count = 0;
+    let bytes = 0;
     for (const waiting of due) {
       const { reads, validUntil, asked, clean } = waiting;
       // Without a leader the log does not advance, so a local read does not wait for it.
@@ -324,7 +328,8 @@ export class Reads {
         const run = this.#applier.read(request.operation, now);
         const step = forOneTurn(this.#replica, run);
         const mayBeLong = ++count % READS_PER_CLOCK_CHECK === 0 || !hasConstantCost(request);
-        if (mayBeLong && this.#clock.now() > until) this.#yieldTurn();
+        if (step.type === "done") bytes += sizeOfReply(step.replies[0]!);
+        if (bytes > MAX_SERVED_BYTES || (mayBeLong && this.#clock.now() > until)) this.#yieldTurn();
         if (step.type === "early") {
           this.#waiting.push({ ...waiting, now, logTime: step.time, reads: [request] });
           continue;

@@ -1,10 +1,17 @@
 /** Registers the routes of the data API with the HTTP endpoint. */
 import type { IncomingMessage } from "node:http";
-import type { FastifyInstance, FastifyReply, FastifyRequest, onRequestHookHandler } from "fastify";
+import type {
+  FastifyInstance,
+  FastifyReply,
+  FastifyRequest,
+  onRequestHookHandler,
+  onSendHookHandler,
+} from "fastify";
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { isDatabase } from "../../../core/keys/databases.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { LARGE_REPLY_BYTES, NO_ROOM_FOR_REPLY } from "../../listeners/reply-room.ts";
 import type { Authentication } from "../access/authentication.ts";
 import { type BodyLimit, parseJson, readBody } from "../body.ts";
 import type { ErrorBody } from "../errors.ts";
@@ -126,6 +133,7 @@ function add(
     url,
     // Before the body is read, whose limit depends on the keyspace.
     onRequest: knowingKeyspace(node),
+    onSend: admitReply,
     handler: async (request, reply) => {
       if (lists && request.url.split("?", 1)[0]!.endsWith("/")) throw nameless();
       const whenGone = (gone: () => void): void => {
@@ -146,6 +154,17 @@ function add(
     },
   });
 }
+
+/** Takes room for a large reply until it is sent. Only a `GET` is refused, since another request may have written. */
+const admitReply: onSendHookHandler = ({ method, server }, { raw: response }, payload, done) => {
+  const bytes = typeof payload === "string" || payload instanceof Uint8Array ? payload.length : 0;
+  if (bytes < LARGE_REPLY_BYTES || response.closed) return done(null, payload);
+  const { replies } = server.transfers;
+  if (method === "GET" && !replies.fits(bytes)) return done(problem("overloaded", NO_ROOM_FOR_REPLY.message));
+  replies.take(bytes);
+  response.once("close", () => replies.release(bytes));
+  done(null, payload);
+};
 
 /** Whether `path` is one of the things that `list` has: `/keys/{key}` of `/keys`. */
 const isWithin = (path: string, list: string): boolean => /^\/(\w+\/)?\{\w+\}$/.test(path.slice(list.length));
