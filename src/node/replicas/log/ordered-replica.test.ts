@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { groupId, nodeId, type WriteId } from "../../../core/ids.ts";
-import { OK } from "../../../core/reply.ts";
+import { OK, type Reply } from "../../../core/reply.ts";
 import type { Clock } from "../../../core/world.ts";
 import { call } from "../../../data/data.testkit.ts";
 import type { Operation } from "../../../data/engine/log/batch.ts";
@@ -18,15 +18,19 @@ import { Request } from "../request.ts";
 import { OrderedReplica } from "./ordered-replica.ts";
 
 const ONE = nodeId(1);
+const nextTurn: (() => void)[] = [];
 const clock: Clock = {
   now: () => 1000,
   wall: () => 1e12,
   setTimer: () => ({ cancel: () => undefined }),
-  defer: () => undefined,
+  defer: (task) => void nextTurn.push(task),
 };
 
 /** A group of one, whose disk answers when it is told to. */
-function alone(applied: (command: Uint8Array, known: readonly Operation[] | null) => void) {
+function alone(
+  applied: (command: Uint8Array, known: readonly Operation[] | null) => void,
+  stored: Reply = OK,
+) {
   const writes: [PersistSink, WriteId][] = [];
   const applier: Applier = {
     logTime: 0,
@@ -34,7 +38,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
       applied(command, known);
       return { next: () => ({ type: "done", replies: [OK, OK] }) };
     },
-    read: () => ({ next: () => ({ type: "done", replies: [OK] }) }),
+    read: () => ({ next: () => ({ type: "done", replies: [stored] }) }),
     prepared: new Map(),
     blockersOf: () => [],
     meta: () => new Uint8Array(0),
@@ -63,6 +67,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
     maxValueBytes: () => 1000,
     clusterVersion: () => 5,
     slowSyncTime: () => 0,
+    resumedAt: () => 0,
   };
   const records = { appliedIndex: 0, installing: false, begin: () => undefined, applied: () => undefined };
   const replica = new OrderedReplica(
@@ -102,4 +107,19 @@ test("a write that times out but still commits is applied alike by leader and fo
   expect(seen).toHaveLength(1);
   expect(seen[0]!.read).toHaveLength(2);
   expect(seen[0]!.known).toEqual(seen[0]!.read);
+});
+
+test("the reads that follow 8 MiB of replies wait for the next turn", () => {
+  const { replica } = alone(() => undefined, new Uint8Array(3 * 2 ** 20));
+  const operation: Operation = { kind: "command", ...call("get", "large") };
+  const given = { group: groupId(1), operation, write: false, deadline: 2000 } as const;
+  let answered = 0;
+  for (let i = 0; i < 7; i++) replica.read(new Request(given, null, () => answered++));
+  nextTurn.length = 0;
+  replica.flushTurn();
+  expect(answered).toBe(3);
+  for (const task of nextTurn.splice(0)) task();
+  expect(answered).toBe(6);
+  for (const task of nextTurn.splice(0)) task();
+  expect(answered).toBe(7);
 });
