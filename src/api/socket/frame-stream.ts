@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { CodecError } from "../../core/bytes.ts";
 import type { Bytes } from "../../core/encoding/pieces.ts";
 import { FrameQueue, maxPacketBytes } from "./frame-queue.ts";
-import { KIND, PREFACE, splitFrames } from "./packet.ts";
+import { FRAME_HEADER_BYTES, KIND, PREFACE, splitFrames } from "./packet.ts";
 import { PacketDecoder } from "./packet-decoder.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import { DirectWriter } from "./direct-writer.ts";
@@ -15,8 +15,11 @@ import { takenBytesOf } from "./taken-bytes.ts";
 export interface FrameStreamOwner {
   /** A view of what was received: valid as long as it is held. */
   onFrame(frame: Uint8Array): void;
-  /** A part of a packet of `bytes` has arrived. A large frame has a packet to itself. */
-  onPart?(bytes: number): void;
+  /**
+   * A packet of `bytes` has arrived in part, and `start` begins its first frame. A large frame has a packet to itself.
+   * To have the packet skipped, return the function to call once it has passed.
+   */
+  onPart?(bytes: number, start: Uint8Array): (() => void) | null;
   /** All sent bytes have been handed to the kernel. */
   onDrain(): void;
   /** The peer sends no more, or the connection is gone. Called once. */
@@ -103,13 +106,19 @@ export class FrameStream {
     if (this.#closed) return;
     try {
       this.#decoder.push(chunk, (_kind, body) => this.#onPacket(body));
+      this.#offerPart();
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
       this.#owner.onProblem(error.message);
       this.destroy();
     }
-    const { expected } = this.#decoder;
-    if (expected > 0 && !this.#closed) this.#owner.onPart?.(expected);
+  }
+
+  #offerPart(): void {
+    const decoder = this.#decoder;
+    if (decoder.expected === 0 || this.#closed) return;
+    const onSkipped = this.#owner.onPart?.(decoder.expected, decoder.part.subarray(FRAME_HEADER_BYTES));
+    if (onSkipped) decoder.skip(onSkipped);
   }
 
   #onPacket(body: Uint8Array): boolean {

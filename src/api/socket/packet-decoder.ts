@@ -21,6 +21,7 @@ export class PacketDecoder {
   readonly #held = new Gatherer();
   /** How many bytes `#held` must get before it can be looked at again; meaningful while it has any. */
   #needed = 0;
+  #skipping: { bytes: number; readonly onSkipped: () => void } | null = null;
 
   constructor(limit: PacketLimit) {
     this.limit = limit;
@@ -36,10 +37,28 @@ export class PacketDecoder {
     return this.#held.length > 0 ? this.#needed : 0;
   }
 
+  /** What has arrived of that packet's body. */
+  get part(): Uint8Array {
+    return this.#held.bytes.subarray(HEADER_BYTES, this.#held.length);
+  }
+
+  /** Drops that packet, whose rest is then neither held nor checked. Calls back once it has passed. */
+  skip(onSkipped: () => void): void {
+    this.#skipping = { bytes: this.#needed - this.#held.length, onSkipped };
+    this.#held.finish();
+  }
+
   /** Throws `CodecError` for what cannot be a packet; the packets before it have been handed out. */
   push(chunk: Uint8Array, sink: PacketSink): void {
     const held = this.#held;
     let at = this.#skipPreface(chunk);
+    const skipping = this.#skipping;
+    if (skipping !== null) {
+      at = Math.min(skipping.bytes, chunk.length);
+      if ((skipping.bytes -= at) > 0) return;
+      this.#skipping = null;
+      skipping.onSkipped();
+    }
     while (at < chunk.length) {
       if (held.length > 0) {
         at += held.add(chunk, at, this.#needed);

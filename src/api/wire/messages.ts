@@ -217,6 +217,15 @@ export function decodeClientMessage<Operation>(
   return message;
 }
 
+/** A frame's kind, and the longest varint. */
+const REQUEST_START_BYTES = 9;
+
+/** The id of the request that `start` begins. Null for another message, or if too little of it has arrived. */
+export function requestIdOf(start: Uint8Array): number | null {
+  const reader = new ByteReader(start);
+  return start.length >= REQUEST_START_BYTES && reader.u8() === CLIENT.request ? reader.varint() : null;
+}
+
 /** As over HTTP. Its JSON takes many times as much of the heap. */
 const MAX_ADMIN_BYTES = 65_536;
 

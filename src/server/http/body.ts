@@ -31,6 +31,12 @@ const UNPACK: Readonly<Record<string, () => Transform>> = {
   br: createBrotliDecompress,
 };
 
+/** For the turn of a large body of unknown length. With its limit instead, one slow sender would fill a small node's room. */
+const ASSUMED_BYTES = 4 * 1024 * 1024;
+
+/** Less than the silence after which the server closes a connection. */
+const MAX_WAIT_MS = 20_000;
+
 export interface BodyLimit {
   /** The limit in bytes, after decompression. */
   readonly bytes: number;
@@ -79,9 +85,12 @@ export function readBody(
     let length = 0;
     let turn: UploadTurn | undefined;
     const awaitTurn = (): void => {
-      turn = server.transfers.uploads.join(stated ?? limit.bytes, () => source.resume());
+      turn = server.transfers.uploads.join(stated ?? ASSUMED_BYTES, () => source.resume());
       response.once("close", turn.end);
-      if (turn.isWaiting) source.pause();
+      if (!turn.isWaiting) return;
+      source.pause();
+      const timer = setTimeout(() => turn!.isWaiting && refuse(noTurn()), MAX_WAIT_MS);
+      response.once("close", () => clearTimeout(timer));
     };
     const refuse = (why: HttpProblem): void => {
       source.off("data", onData);
@@ -116,6 +125,9 @@ export function readBody(
     if (unpack !== null) payload.pipe(unpack);
   });
 }
+
+const noTurn = (): HttpProblem =>
+  problem("overloaded", "Other large uploads have left no room for this one (limits.maxBufferedBytes).");
 
 const tooLarge = ({ bytes, of }: BodyLimit): HttpProblem =>
   problem(

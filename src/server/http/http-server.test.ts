@@ -376,15 +376,14 @@ describe("listening and closing", () => {
 });
 
 const LARGE = new Uint8Array(2 ** 20);
-const MAX_VALUE_BYTES = fakeNode().keyspaces()[0]!.limits.maxValueBytes;
 
 it.for([
   { kind: "states its length", sent: { body: LARGE }, bytes: LARGE.length },
-  { kind: "comes in chunks", sent: { body: new Blob([LARGE]).stream() }, bytes: MAX_VALUE_BYTES },
+  { kind: "comes in chunks", sent: { body: new Blob([LARGE]).stream() }, bytes: 4 * 2 ** 20 },
   {
     kind: "is compressed",
     sent: { body: gzipSync(LARGE), headers: { "content-encoding": "gzip" } },
-    bytes: MAX_VALUE_BYTES,
+    bytes: 4 * 2 ** 20,
   },
 ])(
   "reads a large body that $kind only in its turn, which ends with the response",
@@ -413,8 +412,26 @@ it.for([
   },
 );
 
+it("refuses a large body that has waited 20 s for its turn", async () => {
+  const transfers = transfersWithin(0);
+  const joined = Promise.withResolvers<void>();
+  vi.spyOn(transfers.uploads, "join").mockImplementation(() => {
+    vi.useFakeTimers({ toFake: ["setTimeout"] });
+    joined.resolve();
+    return { isWaiting: true, end: () => undefined };
+  });
+  const settings = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [], transfers };
+  const server = await startHttpServer(fakeNode(), settings, log);
+  open.push(server);
+  const url = `http://127.0.0.1:${server.address.port}/v1/keyspaces/default/keys/k`;
+  const answer = fetch(url, { method: "PUT", body: LARGE });
+  await joined.promise;
+  vi.advanceTimersByTime(20_000).useRealTimers();
+  expect(await (await answer).json()).toMatchObject({ error: { code: "overloaded", definite: true } });
+});
+
 it("refuses a large read while replies fill the room, and frees the room of a reply once it is sent", async () => {
-  const transfers = transfersWithin(4 * LARGE.length);
+  const transfers = transfersWithin(5 * LARGE.length);
   const settings = { host: "127.0.0.1", port: 0, allowedHosts: [], corsOrigins: [], transfers };
   const server = await startHttpServer(new StoringNode(), settings, log);
   open.push(server);

@@ -6,8 +6,8 @@ import { failureReply } from "../../data/engine/failures.ts";
 
 /** Smaller replies are neither counted nor refused. */
 export const LARGE_REPLY_BYTES = 512 * 1024;
-/** The rest is for the garbage that reading and refusing leave. */
-const SHARE_OF_BUFFERS = 1 / 2;
+/** A reply takes at most this share of the free room, so slow readers of huge values leave some for smaller ones. */
+const SHARE_OF_FREE = 1 / 4;
 
 export const NO_ROOM_FOR_REPLY = failureReply(
   "overloaded",
@@ -19,12 +19,12 @@ export class ReplyRoom {
   #bytes = 0;
 
   constructor(maxBufferedBytes: number) {
-    this.#maxBytes = maxBufferedBytes * SHARE_OF_BUFFERS;
+    this.#maxBytes = maxBufferedBytes;
   }
 
   /** A reply of any size fits alone. */
   fits(bytes: number): boolean {
-    return this.#bytes === 0 || this.#bytes + bytes <= this.#maxBytes;
+    return this.#bytes === 0 || bytes <= (this.#maxBytes - this.#bytes) * SHARE_OF_FREE;
   }
 
   take(bytes: number): void {

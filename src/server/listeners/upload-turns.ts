@@ -3,14 +3,10 @@
  * all at once would refuse most, and their garbage could exceed its memory before V8 has collected it.
  */
 
-/** Smaller uploads never wait. */
-export const LARGE_UPLOAD_BYTES = 512 * 1024;
-/** An upload is held several times on its way to the disk, and then as garbage. */
-const SHARE_OF_BUFFERS = 1 / 8;
+/** Smaller uploads take no turn. A packet of small frames is smaller (`frame-queue.ts`). */
+export const LARGE_UPLOAD_BYTES = 128 * 1024;
 /** A slow sender goes on after this, but no longer keeps others waiting. */
 const TURN_MS = 1000;
-/** Bounds the delay behind many senders that have stalled. */
-const MAX_WAIT_MS = 10_000;
 
 export interface UploadTurn {
   readonly isWaiting: boolean;
@@ -24,48 +20,56 @@ export class UploadTurns {
   readonly #waiting = new Map<() => void, number>();
   #bytes = 0;
 
-  constructor(maxBufferedBytes: number) {
-    this.#maxBytes = maxBufferedBytes * SHARE_OF_BUFFERS;
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
   }
 
   /** Calls `onTurn` only if the upload has had to wait. */
   join(bytes: number, onTurn: () => void): UploadTurn {
-    let held = 0;
-    let timer: NodeJS.Timeout;
+    let endTurn: (() => void) | undefined;
+    const afterWait = (): void => {
+      turn.isWaiting = false;
+      endTurn = this.#begin(bytes);
+      onTurn();
+    };
+    const end = (): void => {
+      if (this.#waiting.delete(afterWait)) this.#advance();
+      else endTurn?.();
+    };
+    const turn = { isWaiting: this.#waiting.size > 0 || !this.#fits(bytes), end };
+    if (turn.isWaiting) this.#waiting.set(afterWait, bytes);
+    else endTurn = this.#begin(bytes);
+    return turn;
+  }
+
+  /** For a sender that cannot wait; null if there is no room. The `ownBytes` of its earlier uploads do not count. */
+  tryJoin(bytes: number, ownBytes: number): UploadTurn | null {
+    return this.#fits(bytes, ownBytes) ? { isWaiting: false, end: this.#begin(bytes) } : null;
+  }
+
+  #fits(bytes: number, ownBytes = 0): boolean {
+    const ofOthers = this.#bytes - ownBytes;
+    return ofOthers <= 0 || ofOthers + bytes <= this.#maxBytes;
+  }
+
+  /** Returns what ends the turn. */
+  #begin(bytes: number): () => void {
+    let held = bytes;
     const end = (): void => {
       clearTimeout(timer);
-      this.#waiting.delete(afterWait);
       this.#bytes -= held;
       held = 0;
       this.#advance();
     };
-    const begin = (): void => {
-      turn.isWaiting = false;
-      this.#bytes += held = bytes;
-      timer = setTimeout(end, TURN_MS).unref();
-    };
-    const afterWait = (): void => {
-      clearTimeout(timer);
-      this.#waiting.delete(afterWait);
-      begin();
-      onTurn();
-    };
-    const turn = { isWaiting: true, end };
-    if (this.#waiting.size === 0 && this.#fits(bytes)) begin();
-    else {
-      this.#waiting.set(afterWait, bytes);
-      timer = setTimeout(afterWait, MAX_WAIT_MS).unref();
-    }
-    return turn;
-  }
-
-  #fits(bytes: number): boolean {
-    return this.#bytes === 0 || this.#bytes + bytes <= this.#maxBytes;
+    const timer = setTimeout(end, TURN_MS).unref();
+    this.#bytes += bytes;
+    return end;
   }
 
   #advance(): void {
     for (const [afterWait, bytes] of this.#waiting) {
       if (!this.#fits(bytes)) return;
+      this.#waiting.delete(afterWait);
       afterWait();
     }
   }

@@ -368,30 +368,25 @@ test("a client is told once that a node gives way, and once that it has returned
   expect(told.map(({ topology }) => topology.fasterNodes)).toEqual(verdicts);
 });
 
-test("a large request is read only in its turn, with heartbeats meanwhile, and its answer ends the turn", async () => {
-  const [begin, end] = [Promise.withResolvers<() => void>(), vi.fn<() => void>()];
-  const turn = { isWaiting: true, end };
-  const join = vi
-    .spyOn(running.server.shared.transfers.uploads, "join")
-    .mockImplementation((_bytes, onTurn) => {
-      begin.resolve(onTurn);
-      return turn;
-    });
-  const [client, other] = [await attach(), await attach()];
-  const repliesOf = ({ received }: Attached): number =>
-    received.filter(({ type }) => type === "reply").length;
-  client.command(1, node.groupOf("k"), "set", "k", "v".repeat(600_000));
-  const onTurn = await begin.promise;
-  other.command(1, node.groupOf("k"), "set", "k", "v".repeat(200_000));
-  await other.until(() => repliesOf(other) === 1);
-  await client.until(() => client.received.some(({ type }) => type === "admin-result"));
-  expect(repliesOf(client)).toBe(0);
-  expect(end).not.toHaveBeenCalled();
-  turn.isWaiting = false;
-  onTurn();
-  await client.until(() => repliesOf(client) === 1);
+test("a large request without a turn is refused, and holds up nothing behind it", async () => {
+  const end = vi.fn<() => void>();
+  const tryJoin = vi
+    .spyOn(running.server.shared.transfers.typedUploads, "tryJoin")
+    .mockReturnValueOnce(null)
+    .mockReturnValue({ isWaiting: false, end });
+  const client = await attach();
+  const group = node.groupOf("k");
+  client.command(300, group, "set", "k", "v".repeat(600_000));
+  client.command(301, group, "append", "k", "v".repeat(100_000));
+  client.command(302, group, "append", "k", "v".repeat(200_000));
+  await client.until(() => replies(client).length === 3);
+  expect(replies(client)).toMatchObject([
+    { id: 300, reply: { code: "overloaded" } },
+    { id: 301, reply: 100_000 },
+    { id: 302, reply: 300_000 },
+  ]);
+  expect(tryJoin).toHaveBeenCalledTimes(2);
   expect(end).toHaveBeenCalledOnce();
-  expect(join).toHaveBeenCalledOnce();
 });
 
 test("a throttled client gets a heartbeat every second, which does not count against its rate", () => {

@@ -3,7 +3,7 @@
  * complete, in any order, so a leaderless shard does not block the others.
  *
  * Reading pauses while too much is unanswered or unsent, and resumes when half of that has drained. It also
- * pauses while frames wait for the user's rate, and while a large one waits for its turn.
+ * pauses while frames wait for the user's rate.
  */
 import type { FasterNodes } from "../../api/transport.ts";
 import type { AdminResult } from "../../api/admin.ts";
@@ -13,6 +13,7 @@ import {
   decodeClientMessage,
   encodeNodeMessage,
   type NodeMessage,
+  requestIdOf,
 } from "../../api/wire/messages.ts";
 import { CodecError } from "../../core/bytes.ts";
 import { SEEN_ELSEWHERE } from "../../core/replication/seen.ts";
@@ -95,10 +96,14 @@ export interface ClientStream {
 
 /** A client is told of moved keys at most this often. */
 const MOVES_INTERVAL_MS = 100;
-/** A delayed client's pings wait too, so it gets a frame this often, or it would take the node for dead. */
+/** A throttled client's pings wait too, so it gets a frame this often, or it would take the node for dead. */
 const KEEPALIVE_MS = 1_000;
 /** Ids begin at 1, and clients ignore an answer that they do not await. */
 const KEEPALIVE: NodeMessage = { type: "admin-result", id: 0, result: { ok: true, detail: "" } };
+const NO_TURN = failureReply(
+  "overloaded",
+  "The large uploads of other clients leave no room for this one (limits.maxBufferedBytes).",
+);
 
 export class AttachedClient implements FrameStreamOwner {
   readonly #host: AttachedHost;
@@ -113,7 +118,7 @@ export class AttachedClient implements FrameStreamOwner {
   #delayed: Uint8Array[] = [];
   #nextDelayed = 0;
   /** The turn of the large frame that is arriving. */
-  #upload: UploadTurn | undefined;
+  #upload: UploadTurn | null = null;
   /** This client's part of `transfers.replies`. */
   #replyBytes = 0;
   #isClosed = false;
@@ -155,10 +160,16 @@ export class AttachedClient implements FrameStreamOwner {
     this.#stream.destroy();
   }
 
-  onPart(bytes: number): void {
-    if (bytes < LARGE_UPLOAD_BYTES || this.#upload !== undefined) return;
-    this.#upload = this.#host.transfers.uploads.join(bytes, () => this.#settle());
-    this.#settle();
+  /** A large request that finds no turn is refused unread, and the client repeats it. */
+  onPart(bytes: number, start: Uint8Array): (() => void) | null {
+    const id = bytes < LARGE_UPLOAD_BYTES || this.#upload !== null ? null : requestIdOf(start);
+    if (id === null) return null;
+    this.#upload = this.#host.transfers.typedUploads.tryJoin(bytes, this.#requestBytes);
+    if (this.#upload !== null) return null;
+    return () => {
+      this.#tellFirstTopology();
+      this.#send({ type: "reply", id, reply: NO_TURN, seen: 0, leader: null });
+    };
   }
 
   onFrame(frame: Uint8Array): void {
@@ -168,15 +179,19 @@ export class AttachedClient implements FrameStreamOwner {
     else {
       this.#delayed.push(frame);
       throttle.wait(frame.length, this.#onTurn);
+      this.#keepalive = setInterval(
+        () => this.#stream.send(encodeNodeMessage(KEEPALIVE)),
+        KEEPALIVE_MS,
+      ).unref();
       this.#settle();
     }
     this.#takeUpload()?.end();
   }
 
   /** A request that runs takes over the turn, and ends it with its answer. Any other frame ends it at once. */
-  #takeUpload(): UploadTurn | undefined {
+  #takeUpload(): UploadTurn | null {
     const turn = this.#upload;
-    this.#upload = undefined;
+    this.#upload = null;
     return turn;
   }
 
@@ -192,16 +207,9 @@ export class AttachedClient implements FrameStreamOwner {
 
   #dropDelayed(): void {
     this.#who.throttle?.cancel(this.#onTurn);
+    clearInterval(this.#keepalive);
     this.#delayed = [];
     this.#nextDelayed = 0;
-  }
-
-  #keepAlive(isDelayed: boolean): void {
-    if (isDelayed === (this.#keepalive !== undefined)) return;
-    clearInterval(this.#keepalive);
-    this.#keepalive = isDelayed
-      ? setInterval(() => this.#stream.send(encodeNodeMessage(KEEPALIVE)), KEEPALIVE_MS).unref()
-      : undefined;
   }
 
   /** The frame has counted as one request already. */
@@ -267,7 +275,6 @@ export class AttachedClient implements FrameStreamOwner {
   onClose(): void {
     this.#dropDelayed();
     this.#takeUpload()?.end();
-    this.#keepAlive(false);
     this.#isClosed = true;
     this.#releaseReplies(0);
     this.#watches.closeAll();
@@ -297,7 +304,7 @@ export class AttachedClient implements FrameStreamOwner {
       });
     this.#begin(bytes, values);
     // A delayed request must leave the turn to the frame that is arriving.
-    const upload = this.#delayed.length > 0 ? undefined : this.#takeUpload();
+    const upload = this.#delayed.length > 0 ? null : this.#takeUpload();
     if (operation.kind === "transaction") this.#chargeBatch(operation.calls.length);
     runCall(this.#host.node, this.#who.access(), request, (reply, told) => {
       const seen = told || (this.#host.node.hasMovingSlots(group) ? SEEN_ELSEWHERE : 0);
@@ -513,8 +520,7 @@ export class AttachedClient implements FrameStreamOwner {
       return;
     }
     const bytes = this.#requestBytes + this.#values * ARGUMENT_OVERHEAD + unsent;
-    const isDelayed = this.#delayed.length > 0 || this.#upload?.isWaiting === true;
-    this.#keepAlive(isDelayed);
+    const isDelayed = this.#delayed.length > 0;
     if (!this.#paused) {
       if (isDelayed || this.#requests > maxPipelinedCommands || bytes > maxPipelinedBytes) {
         this.#paused = true;
