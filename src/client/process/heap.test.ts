@@ -27,9 +27,21 @@ test.each([
 ])(
   "a container of %d MiB limits a heap of %d to %d, beside %d for buffers",
   (container, heap, limit, buffers) => {
-    expect(fitToContainer(heap * MIB, container * MIB)).toEqual({
+    expect(fitToContainer(heap * MIB, container * MIB, 10 * MIB)).toEqual({
       limit: limit * MIB,
       forBuffers: buffers * MIB,
     });
+  },
+);
+
+test.each([
+  { container: 256, heap: 236, own: 124, limit: 200, forBuffers: 0 },
+  { container: 512, heap: 240, own: 392, limit: 240, forBuffers: 240 },
+])(
+  "in $container MiB, a program with $own of its own has 16 for objects",
+  ({ container, heap, own, ...fit }) => {
+    const { limit, forBuffers } = fitToContainer(heap * MIB, container * MIB, own * MIB);
+    expect(limit / MIB).toBeCloseTo(fit.limit);
+    expect(forBuffers / MIB).toBeCloseTo(fit.forBuffers);
   },
 );

@@ -25,13 +25,22 @@ const READING_MS = 1;
 
 /** Of a container: for Node.js itself, and for garbage. */
 const RUNTIME_BYTES = 128 * 2 ** 20;
+/** Objects get this much beside the program's own data, below the share of the limit at which they are unloaded. */
+const FOR_OBJECTS = { bytes: 16 * 2 ** 20, share: 0.7 };
 
 /**
  * V8 takes a heap of 256 MiB for granted, however small the container, and does not count buffers. So the container
- * lowers the limit, and buffers count once they exceed `forBuffers`, the room beside a full heap.
+ * lowers the limit, and buffers count once they exceed `forBuffers`, the room beside a full heap. Unloading cannot
+ * free the `own` bytes that the program holds before it serves, so the limit stays above those.
  */
-export function fitToContainer(heapLimit: number, container: number): { limit: number; forBuffers: number } {
-  const room = Math.max(container / 2, container - RUNTIME_BYTES);
+export function fitToContainer(
+  heapLimit: number,
+  container: number,
+  own: number,
+): { limit: number; forBuffers: number } {
+  const { bytes, share } = FOR_OBJECTS;
+  const needed = Math.min((own + bytes) / share, own + bytes + (1 - share) * heapLimit);
+  const room = Math.max(container / 2, container - RUNTIME_BYTES, needed);
   const limit = Math.min(heapLimit, room);
   return { limit, forBuffers: room - limit };
 }
@@ -86,6 +95,7 @@ export function processHeap(): Heap | undefined {
       worker.resourceLimits?.maxOldGenerationSizeMb,
     ),
     process.constrainedMemory() || Infinity,
+    sizesOf(v8.getHeapSpaceStatistics(), v8.getHeapStatistics().external_memory).used,
   );
   let sizes = { used: 0, reserved: 0 };
   let readAt = -Infinity;
