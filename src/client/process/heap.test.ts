@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { oldGenerationLimit } from "../../core/heap-limit.ts";
 import { fitToContainer } from "./heap.ts";
 
@@ -45,3 +45,24 @@ test.each([
     expect(forBuffers / MIB).toBeCloseTo(fit.forBuffers);
   },
 );
+
+test("data that the program loads later makes more room, and garbage makes none", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(process, "constrainedMemory").mockReturnValue(256 * MIB);
+  const now = vi.spyOn(performance, "now").mockReturnValue(0);
+  vi.resetModules();
+  const heap = (await import("./heap.ts")).processHeap()!;
+  const first = heap.limit;
+  const held = [new ArrayBuffer(1000 * MIB)];
+
+  held.pop();
+  heap.refit!();
+  expect(heap.limit).toBeLessThan(first + 100 * MIB);
+
+  held.push(new ArrayBuffer(1000 * MIB));
+  expect(heap.refit!(), "so soon after a collection").toBe(false);
+  now.mockReturnValue(60_000);
+  expect(heap.refit!()).toBe(true);
+  expect(heap.used() / heap.limit).toBeLessThan(1);
+  expect(heap.limit).toBeGreaterThan(held[0]!.byteLength);
+});

@@ -12,6 +12,8 @@ export interface Heap {
   reserved(): number;
   /** Calls back after each full garbage collection, until the returned function is called. */
   onCollected(listener: () => void): () => void;
+  /** For a moment without objects: measures the program's own data again. True if that has made more room. */
+  refit?(): boolean;
 }
 
 interface Space {
@@ -28,16 +30,22 @@ const RUNTIME_BYTES = 128 * 2 ** 20;
 /** Objects get this much beside the program's own data, below the share of the limit at which they are unloaded. */
 const FOR_OBJECTS = { bytes: 16 * 2 ** 20, share: 0.7 };
 
+/** Measuring the program's own data blocks the event loop for a full collection. */
+const REFIT_MS = 5000;
+
+interface Fit {
+  readonly limit: number;
+  readonly forBuffers: number;
+}
+
+const hasMoreRoom = (a: Fit, b: Fit): boolean => a.limit + a.forBuffers > b.limit + b.forBuffers;
+
 /**
  * V8 takes a heap of 256 MiB for granted, however small the container, and does not count buffers. So the container
  * lowers the limit, and buffers count once they exceed `forBuffers`, the room beside a full heap. Unloading cannot
- * free the `own` bytes that the program holds before it serves, so the limit stays above those.
+ * free the `own` bytes of the program, so the limit stays above those.
  */
-export function fitToContainer(
-  heapLimit: number,
-  container: number,
-  own: number,
-): { limit: number; forBuffers: number } {
+export function fitToContainer(heapLimit: number, container: number, own: number): Fit {
   const { bytes, share } = FOR_OBJECTS;
   const needed = Math.min((own + bytes) / share, own + bytes + (1 - share) * heapLimit);
   const room = Math.max(container / 2, container - RUNTIME_BYTES, needed);
@@ -58,6 +66,20 @@ function sizesOf(spaces: readonly Space[], buffers: number): { used: number; res
 interface V8 {
   getHeapStatistics(): { heap_size_limit: number; external_memory: number };
   getHeapSpaceStatistics(): Space[];
+  setFlagsFromString(flags: string): void;
+}
+
+let gc = (globalThis as { gc?: () => void }).gc;
+
+function collectGarbage(v8: V8): void {
+  if (gc === undefined) {
+    v8.setFlagsFromString("--expose-gc");
+    gc = (builtin("node:vm") as { runInNewContext(code: string): () => void }).runInNewContext("gc");
+    v8.setFlagsFromString("--no-expose-gc");
+  }
+  // The second call waits until the first has freed its buffers.
+  gc();
+  gc();
 }
 
 interface Process {
@@ -88,26 +110,41 @@ export function processHeap(): Heap | undefined {
   const v8 = builtin("node:v8") as V8;
   const process = builtin("node:process") as Process;
   const worker = builtin("node:worker_threads") as { resourceLimits?: { maxOldGenerationSizeMb?: number } };
-  const { limit, forBuffers } = fitToContainer(
-    oldGenerationLimit(
-      v8.getHeapStatistics().heap_size_limit,
-      [process.env["NODE_OPTIONS"], ...process.execArgv].join(" "),
-      worker.resourceLimits?.maxOldGenerationSizeMb,
-    ),
-    process.constrainedMemory() || Infinity,
-    sizesOf(v8.getHeapSpaceStatistics(), v8.getHeapStatistics().external_memory).used,
+  const heapLimit = oldGenerationLimit(
+    v8.getHeapStatistics().heap_size_limit,
+    [process.env["NODE_OPTIONS"], ...process.execArgv].join(" "),
+    worker.resourceLimits?.maxOldGenerationSizeMb,
   );
+  const container = process.constrainedMemory() || Infinity;
+  const allBuffers = (): number => v8.getHeapStatistics().external_memory;
+  const fitNow = (): Fit =>
+    fitToContainer(heapLimit, container, sizesOf(v8.getHeapSpaceStatistics(), allBuffers()).used);
+  let fit = fitNow();
+  let refitAt = -Infinity;
   let sizes = { used: 0, reserved: 0 };
   let readAt = -Infinity;
   const read = (): typeof sizes => {
     const now = hooks.performance.now();
     if (now - readAt < READING_MS) return sizes;
-    const buffers = Math.max(0, v8.getHeapStatistics().external_memory - forBuffers);
+    const buffers = Math.max(0, allBuffers() - fit.forBuffers);
     [sizes, readAt] = [sizesOf(v8.getHeapSpaceStatistics(), buffers), now];
     return sizes;
   };
   return (found = {
-    limit,
+    get limit() {
+      return fit.limit;
+    },
+    refit() {
+      const now = hooks.performance.now();
+      if (now - refitAt < REFIT_MS || !hasMoreRoom(fitNow(), fit)) return false;
+      refitAt = now;
+      // The unloaded objects would count as the program's, and V8 sees no reason to collect them.
+      collectGarbage(v8);
+      const next = fitNow();
+      if (!hasMoreRoom(next, fit)) return false;
+      [fit, readAt] = [next, -Infinity];
+      return true;
+    },
     used: () => read().used,
     reserved: () => read().reserved,
     onCollected(listener) {

@@ -143,7 +143,12 @@ export class ObjectMemory {
     if (!this.#byUse.delete(resident)) return;
     this.#weight -= resident.weight;
     this.#removed += resident.weight;
-    this.#estimate = afterRemoval(this.#estimate, this.#weight);
+    // If unloading has to take every object, the program may have grown past the limit that its container set.
+    const isLast = this.#weight === 0 && this.#estimate.target < Infinity;
+    this.#estimate =
+      isLast && this.#heap.refit?.() === true
+        ? firstEstimate(this.#heap.limit, { used: this.used, weight: 0 })
+        : afterRemoval(this.#estimate, this.#weight);
   }
 
   /** Whether so many further loads may begin now. */
