@@ -243,7 +243,14 @@ export class Running {
       givesWay: (peer) => this.slow.of(peer).faster.length > 0,
       trace: (request, traceparent) => requests.trace(request, traceparent),
     });
-    this.coordinator = new Coordinator(requests.shards, self, node.epoch, () => roundTrips.farthest, table);
+    this.coordinator = new Coordinator(
+      requests.shards,
+      self,
+      node.epoch,
+      () => roundTrips.farthest,
+      table,
+      node.options.limits.maxUnsyncedBytes,
+    );
 
     // Background work on the data.
     this.#recovery = new Recovery(node, requests.shards);

@@ -213,8 +213,8 @@ export interface NodeSettings {
      */
     readonly maxSubscriberBytes?: Size;
     /**
-     * Buffers of all clients together. Beyond it, the client with the largest buffer is disconnected.
-     * Default: 1073741824.
+     * Buffers of all clients together. Beyond it, the client with the largest buffer is disconnected. Large
+     * uploads and replies wait or are refused sooner. Default: 1073741824.
      */
     readonly maxBufferedBytes?: Size;
     /** Log that is not yet durable. Beyond it, writes are refused with `overloaded`. Default: 134217728. */

@@ -60,7 +60,7 @@ export const limits = z.strictObject({
   maxBufferedBytes: byteCount(
     DEFAULT_RESP_OPTIONS.maxBufferedBytes,
     1 * MIB,
-    "Buffers of all clients together. Beyond it, the client with the largest buffer is disconnected.",
+    "Buffers of all clients together. Beyond it, the client with the largest buffer is disconnected. Large uploads and replies wait or are refused sooner.",
   ),
   maxUnsyncedBytes: byteCount(
     DEFAULT_NODE_LIMITS.maxUnsyncedBytes,

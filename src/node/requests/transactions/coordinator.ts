@@ -1,10 +1,12 @@
 /** Coordinates the multi-shard transactions that arrive at this node. It keeps no durable state. */
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
+import { Failure } from "../../../core/reply.ts";
 import { type AttemptId, attemptId } from "../../../data/engine/log/transaction-steps.ts";
 import type { ReplyCallback } from "../../api.ts";
 import type { RoutingTable } from "../../catalog/routing-table.ts";
 import { CommitAttempt, type Commit, type Strategy } from "./attempt.ts";
+import { LargeCommits } from "./large-commits.ts";
 import { pinsOf } from "./pinned-replies.ts";
 import { RunContention, TOO_MANY_RUNS } from "./run-contention.ts";
 import { finishAt, retryStep, type Shards } from "./shards.ts";
@@ -31,6 +33,7 @@ export class Coordinator {
   readonly #table: () => RoutingTable;
   #stamp = 0;
   readonly #runs = new RunContention();
+  readonly #large: LargeCommits;
   readonly #finished = new Map<GroupId, AttemptId[]>();
 
   /** `roundTrip`: to the farthest node. */
@@ -40,7 +43,9 @@ export class Coordinator {
     incarnation: number,
     roundTrip: () => Millis,
     table: () => RoutingTable,
+    maxUnsyncedBytes: number,
   ) {
+    this.#large = new LargeCommits(maxUnsyncedBytes / 4);
     this.#shards = shards;
     this.#self = self;
     this.#incarnation = incarnation;
@@ -52,16 +57,17 @@ export class Coordinator {
     const timeoutMs = COORDINATOR_TIMEOUT_MS + COORDINATOR_ROUND_TRIPS * this.#roundTrip();
     const pins = pinsOf(this.#table(), commit.groups, commit.decider);
     const pinned = pins === undefined ? commit : { ...commit, pins };
-    if (commit.isRun !== true) this.#attempt(pinned, { inOrder: false, timeoutMs }, done);
-    else if (!this.#runs.begin(this.#shards.clock.now())) done(TOO_MANY_RUNS, null);
-    else
-      this.#attempt(pinned, { inOrder: false, timeoutMs }, (reply, seen) => {
-        this.#runs.end(pinned);
-        done(reply, seen);
-      });
+    const leave = commit.isRun === true ? this.#admitRun(pinned) : this.#large.admit(pinned);
+    if (leave instanceof Failure) done(leave, null);
+    else this.#attempt(pinned, { inOrder: false, timeoutMs }, done, leave);
   }
 
-  #attempt(commit: Commit, strategy: Strategy, done: ReplyCallback): void {
+  #admitRun(run: Commit): Failure | (() => void) {
+    return this.#runs.begin(this.#shards.clock.now()) ? () => this.#runs.end(run) : TOO_MANY_RUNS;
+  }
+
+  /** `leave` is called once the transaction has failed, or its participants have finished. */
+  #attempt(commit: Commit, strategy: Strategy, done: ReplyCallback, leave: () => void): void {
     const shards = commit.shards ?? this.#shards;
     const { clock } = shards;
     // The clock only keeps the stamps of different nodes close: any number above the decider's floor will do.
@@ -74,6 +80,7 @@ export class Coordinator {
         // What follows a run must find it applied, as it would the commands one by one.
         const answersLast = commit.isRun === true || this.#freesRoom(commit);
         finishAt(shards, ending.participants, id, true, (everywhere) => {
+          leave();
           if (everywhere) this.#forget(commit.decider, id);
           if (answersLast) done(ending.reply, ending.seen);
         });
@@ -82,6 +89,7 @@ export class Coordinator {
       }
       if (ending.type === "answered") {
         this.counters.failed++;
+        leave();
         done(ending.reply, ending.seen);
         return;
       }
@@ -96,13 +104,14 @@ export class Coordinator {
       const isInVain = commit.groups.some((group) => shards.isGone(group));
       if (!mayPass || isInVain || shards.isClosing() || clock.now() + RETRY_MS >= commit.deadline) {
         this.counters.failed++;
+        leave();
         done(ending.why, null);
         return;
       }
       this.counters.repeated++;
       const wasSlow = clock.now() - began > strategy.timeoutMs;
       const timeoutMs = Math.min(MAX_COORDINATOR_TIMEOUT_MS, strategy.timeoutMs * (wasSlow ? 2 : 1));
-      const again = (): void => this.#attempt(commit, { inOrder: true, timeoutMs }, done);
+      const again = (): void => this.#attempt(commit, { inOrder: true, timeoutMs }, done, leave);
       if (code === "contended") again();
       else clock.setTimer(RETRY_MS, again);
     }).start(strategy);

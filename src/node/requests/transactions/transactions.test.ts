@@ -6,6 +6,7 @@ import { preparedOf, type PreparedPart } from "../../../data/shard/transactions/
 import type { Asked } from "../../../sim/stories.testkit.ts";
 import { commandCall } from "../../../sim/operations/workload.ts";
 import { threeRegions } from "../../../sim/world/regions.ts";
+import type { CallOptions } from "../../api.ts";
 import { TransactionStory } from "./transactions.testkit.ts";
 
 const ALL = "incr a:k; incr b:k; incr c:k";
@@ -61,6 +62,59 @@ test("a transaction is one request in flight until its answer, and none while it
   story.answers([asked]);
   expect(story.metric("transactions_prepared")).toBeGreaterThan(0);
   expect(story.metric("requests_in_flight")).toBe(0);
+});
+
+describe("large transactions of a session", () => {
+  const large = (key: string): string => `set a:${key} ${"x".repeat(200_000)}; incr c:k`;
+
+  function withSession() {
+    const story = new TransactionStory({}, 1, { limits: { maxUnsyncedBytes: 2 ** 20 } });
+    const decider = story.host("n1").node!.groupOfKey(binaryBytes("c:k"), 0)!;
+    let token: unknown;
+    story.host("n1").node!.executeOn(decider, commandCall(".session-open"), {}, (reply) => (token = reply));
+    story.until("a session", () => token !== undefined);
+    const numbered = (sequence: number): CallOptions => ({
+      decider,
+      envelope: { kind: "session", token: token as number, sequence, acknowledged: 1 },
+    });
+    return { story, numbered };
+  }
+
+  test("are refused while their room is full, unlike small ones and those of other clients", () => {
+    const { story, numbered } = withSession();
+    const asked = [1, 2, 3].map((n) => story.begin("n1", large(`k${n}`), numbered(n)));
+    const others = [story.begin("n1", "incr a:k; incr c:k", numbered(4)), story.begin("n1", large("k5"))];
+    const done = expect.any(Array);
+    expect(story.answers([...asked, ...others])).toEqual([
+      done,
+      done,
+      expect.stringMatching(/^OVERLOADED.*Too many large/),
+      done,
+      done,
+    ]);
+    story.pass(100);
+    expect(story.exec("n1", large("k3"), numbered(3))).toEqual(["OK", 5]);
+  });
+
+  test("give their room back when they fail", () => {
+    const { story, numbered } = withSession();
+    story.do("n1", "set b:text x");
+    for (const n of [1, 2, 3]) {
+      const options = { ...numbered(n), mode: "atomic" } as const;
+      expect(story.exec("n1", `${large("k")}; incr b:text`, options)).toMatch(/^ERR value is not/);
+    }
+    story.isolate(story.host("n1"));
+    for (const n of [4, 5, 6])
+      expect(story.exec("n1", large("k"), { ...numbered(n), timeout: 500 })).toMatch(/^CLUSTERDOWN/);
+  });
+
+  test("start no second attempt for a copy, which later gets the first one's reply", () => {
+    const { story, numbered } = withSession();
+    const copies = [1, 2].map(() => story.begin("n1", large("k"), numbered(1)));
+    expect(story.answers(copies)).toEqual([["OK", 1], expect.stringMatching(/^OVERLOADED.*earlier copy/)]);
+    story.pass(100);
+    expect(story.exec("n1", large("k"), numbered(1))).toEqual(["OK", 1]);
+  });
 });
 
 test("pipelined writes wait for a held key, and keep their order", () => {
