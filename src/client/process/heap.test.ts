@@ -56,13 +56,14 @@ test("data that the program loads later makes more room, and garbage makes none"
   const held = [new ArrayBuffer(1000 * MIB)];
 
   held.pop();
-  heap.refit!();
+  heap.refit!(0);
   expect(heap.limit).toBeLessThan(first + 100 * MIB);
 
   held.push(new ArrayBuffer(1000 * MIB));
-  expect(heap.refit!(), "so soon after a collection").toBe(false);
+  expect(heap.refit!(0), "so soon after a collection").toBe(false);
   now.mockReturnValue(60_000);
-  expect(heap.refit!()).toBe(true);
+  expect(heap.refit!(2000 * MIB)).toBe(false);
+  expect(heap.refit!(0)).toBe(true);
   expect(heap.used() / heap.limit).toBeLessThan(1);
   expect(heap.limit).toBeGreaterThan(held[0]!.byteLength);
 });

@@ -12,8 +12,8 @@ export interface Heap {
   reserved(): number;
   /** Calls back after each full garbage collection, until the returned function is called. */
   onCollected(listener: () => void): () => void;
-  /** For a moment without objects: measures the program's own data again. True if that has made more room. */
-  refit?(): boolean;
+  /** Takes the used bytes for the program's own, if they are more than `least`. True if that has made more room. */
+  refit?(least: number): boolean;
 }
 
 interface Space {
@@ -134,15 +134,15 @@ export function processHeap(): Heap | undefined {
     get limit() {
       return fit.limit;
     },
-    refit() {
+    refit(least) {
+      const mayGrow = (): boolean => read().used > least && hasMoreRoom(fitNow(), fit);
       const now = hooks.performance.now();
-      if (now - refitAt < REFIT_MS || !hasMoreRoom(fitNow(), fit)) return false;
-      refitAt = now;
+      if (now - refitAt < REFIT_MS || !mayGrow()) return false;
       // The unloaded objects would count as the program's, and V8 sees no reason to collect them.
       collectGarbage(v8);
-      const next = fitNow();
-      if (!hasMoreRoom(next, fit)) return false;
-      [fit, readAt] = [next, -Infinity];
+      [refitAt, readAt] = [now, -Infinity];
+      if (!mayGrow()) return false;
+      [fit, readAt] = [fitNow(), -Infinity];
       return true;
     },
     used: () => read().used,

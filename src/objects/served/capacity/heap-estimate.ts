@@ -85,6 +85,10 @@ export function firstEstimate(limit: number, now: Point): HeapEstimate {
   return { limit, last: now, byWeight, byUse, isEased: false, floor: now.used, ...WITH_ROOM };
 }
 
+export function withLimit(estimate: HeapEstimate, limit: number, now: Point): HeapEstimate {
+  return { ...estimate, limit, last: now, floor: now.used, ...WITH_ROOM };
+}
+
 const bytesOf = ({ anchor, confirmed }: Share, amount: number): number =>
   amount < anchor.amount ? (confirmed * amount) / anchor.amount : confirmed;
 

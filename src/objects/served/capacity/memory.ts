@@ -13,6 +13,7 @@ import {
   loadsThatFit,
   type Reading,
   timersThatFit,
+  withLimit,
 } from "./heap-estimate.ts";
 import { DEFAULT_LIMITS, type Limits } from "./limits.ts";
 import { type Grant, Pool } from "./pool.ts";
@@ -23,6 +24,8 @@ const MAX_VISITS = 4096;
 const DECODED_SHARE = 1 / 256;
 /** More would block the event loop for too long. */
 const MAX_DECODED_BYTES = 2 * 2 ** 20;
+/** Most methods end sooner, and their objects then make room. */
+const STUCK_MS = 10_000;
 
 const UNLIMITED: Heap = {
   limit: Infinity,
@@ -50,6 +53,7 @@ export class ObjectMemory {
   /** The stored bytes that are becoming objects. Until then they lie outside the heap. */
   readonly decoding: Pool;
   readonly #heap: Heap;
+  readonly #clock: ClientDriver["clock"];
   readonly #byUse = new LinkedList<Resident>();
   #estimate: HeapEstimate;
   #limits = DEFAULT_LIMITS;
@@ -58,18 +62,22 @@ export class ObjectMemory {
   /** Counted only at collections, which costs a call nothing. */
   #inUse: InUse = { count: 0, weight: 0 };
   #loadsSinceCollection = 0;
+  /** Since when unloading has found only objects in use, with the weight that had left by then. */
+  #stuck: { readonly removed: number; readonly since: number } | undefined;
   #servers = 0;
   #stopWatching: (() => void) | undefined;
 
   static of(driver: ClientDriver): ObjectMemory {
     const heap = driver.heap?.();
-    if (!memories.has(heap ?? driver)) memories.set(heap ?? driver, new ObjectMemory(heap ?? UNLIMITED));
+    if (!memories.has(heap ?? driver))
+      memories.set(heap ?? driver, new ObjectMemory(heap ?? UNLIMITED, driver.clock));
     return memories.get(heap ?? driver)!;
   }
 
-  private constructor(heap: Heap) {
+  private constructor(heap: Heap, clock: ClientDriver["clock"]) {
     const maxBytes = Math.min(MAX_DECODED_BYTES, heap.limit * DECODED_SHARE);
     this.#heap = heap;
+    this.#clock = clock;
     this.#estimate = firstEstimate(heap.limit, { used: 0, weight: 0 });
     // A state above the limit has its turn alone.
     this.decoding = new Pool(({ pool, amount }) => pool.held === 0 || pool.held + amount <= maxBytes);
@@ -143,12 +151,7 @@ export class ObjectMemory {
     if (!this.#byUse.delete(resident)) return;
     this.#weight -= resident.weight;
     this.#removed += resident.weight;
-    // If unloading has to take every object, the program may have grown past the limit that its container set.
-    const isLast = this.#weight === 0 && this.#estimate.target < Infinity;
-    this.#estimate =
-      isLast && this.#heap.refit?.() === true
-        ? firstEstimate(this.#heap.limit, { used: this.used, weight: 0 })
-        : afterRemoval(this.#estimate, this.#weight);
+    this.#estimate = afterRemoval(this.#estimate, this.#weight);
   }
 
   /** Whether so many further loads may begin now. */
@@ -169,7 +172,9 @@ export class ObjectMemory {
   /** Unloads what has to go, and starts the loads that then fit. Each server calls it four times a second. */
   tick(): void {
     let wanted = this.isFull ? this.loads.waiting : 0;
-    for (let left = Math.min(MAX_VISITS, this.#byUse.size); left > 0; left--) {
+    const [wasTight, count] = [this.isTight, this.#byUse.size];
+    let visited = 0;
+    for (; visited < Math.min(MAX_VISITS, count); visited++) {
       const oldest = this.#byUse.first;
       const hasToUnload = wanted > 0 || this.#removed < this.#estimate.unloadUntil;
       if (oldest === null || !this.isTight || !hasToUnload) break;
@@ -178,7 +183,20 @@ export class ObjectMemory {
         this.touch(oldest, oldest.weight);
       } else if (!this.isFull) wanted--;
     }
+    if (wasTight && (visited === count || this.#weight === 0)) this.#refit();
     this.loads.advance();
+  }
+
+  /** Unloading has taken all that it can, so the program may have grown past the limit that its container set. */
+  #refit(): void {
+    // Objects in use can hide any amount of memory. So the heap must be over its limit, and none may leave for long.
+    if (this.#weight > 0) {
+      const now = this.#clock.now();
+      if (this.#stuck?.removed !== this.#removed) this.#stuck = { removed: this.#removed, since: now };
+      if (now - this.#stuck.since < STUCK_MS) return;
+    }
+    if (this.#heap.refit?.(this.#weight === 0 ? 0 : this.#heap.limit) !== true) return;
+    this.#estimate = withLimit(this.#estimate, this.#heap.limit, { used: this.used, weight: this.#weight });
   }
 
   #read(): Reading {
