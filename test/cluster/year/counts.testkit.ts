@@ -23,8 +23,9 @@ const ALLOWANCES: readonly (readonly [RegExp, (atHalfTime: number, rounds: numbe
   [/ bytes of \(system\)/, () => 512],
   // The history of releases and the changes of a directory have bounds that a year does not reach.
   [/ bytes of /, (before) => 16 * KiB + before / 2],
-  // LevelDB describes each compaction here. One for each deleted hash would add nearly twice as much.
-  [/ state\/(LOG|MANIFEST)/, (_, rounds) => 256 * rounds],
+  // LevelDB describes each compaction here, until a daily sweep ends. Each leap begins a sweep, which adds nearly 4 KiB,
+  // and two may fall between the counts. In the soak, a compaction for each deleted hash would exceed the rest.
+  [/ state\/(LOG|MANIFEST)/, (_, rounds) => 8 * KiB + 256 * rounds],
   // Logs and tables fill up, and are then freed at once. The largest is LevelDB's log, with 16 MiB.
   [/^n1 bytes in (log|state|values)\//, () => 20 * MiB],
   // The follower goes by real time. It may have one backup at half time, and has three until it prunes.

@@ -30,6 +30,9 @@ const NODE_FLAGS = [
 /** The year has only a few drills, so the first one skips as far as a month of nightly ones. */
 const TOKENS_OF_EARLIER_DRILLS = 2 ** 39;
 
+/** Without those of Node.js, which adds nine for each kind of garbage collection when that first occurs. */
+const LABELLED_SERIES = /^(?!kvorum_nodejs_)\w+\{/gm;
+
 export class Deployment {
   readonly folder = mkdtempSync(join(tmpdir(), "kvorum-year-"));
   readonly #programs = new Map<string, Program>();
@@ -126,7 +129,7 @@ export class Deployment {
     const ofProcess = async (name: string) => [name, await this.ask<Counts>(name, "count")] as const;
     const parts: (readonly [string, Counts])[] = [
       ...(await Promise.all(LONG_LIVED.map(ofProcess))),
-      ["nodes", { "labelled series": metrics.flatMap((page) => page!.match(/^\w+\{/gm)!).length }],
+      ["nodes", { "labelled series": metrics.flatMap((page) => page!.match(LABELLED_SERIES)!).length }],
       ["n1", await recordsIn(this.#path("n1"), (await this.#status("n1"))!)],
       ...["n1", "backups", "followed"].map((name) => [name, filesIn(this.#path(name))] as const),
     ];
