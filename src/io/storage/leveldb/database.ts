@@ -6,11 +6,12 @@
  * subfolder, made of hard links to the tables and a copy of the log. Writes wait meanwhile, so both have the
  * same records. Nothing is ever recovered from a checkpoint, so a crash is like one during any other start.
  */
+import { createReadStream } from "node:fs";
 import { copyFile, link, mkdir, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClassicLevel, type DatabaseOptions } from "classic-level";
-import { binaryString } from "../../../core/bytes.ts";
 import { DiskError } from "../../../core/world.ts";
 import { volumeOf } from "../../world/platform/volume.ts";
 import { demandDescriptors } from "../descriptors.ts";
@@ -46,6 +47,8 @@ const WORKING_SPACE = 24;
 /** LevelDB's usual limit for one compaction below level 0. */
 const COMPACTION_TABLES = 25;
 const LOG_POLL_MS = 10;
+/** A line of `LOG`. Line breaks in keys are escaped there, and a key ends with its version. */
+const LEFT_LEVEL_ZERO = /Manual compaction at level-0 .* will stop at \(end\)$/m;
 
 export class Database {
   /** Where look-ups go: the checkpoint while the store is reopened, and for good if that fails. */
@@ -130,28 +133,25 @@ export class Database {
    * buffer, as `LevelViews.change` demands. A new log is the sign of that.
    *
    * They also wait until the range has left level 0. LevelDB repeats that step for as long as new tables arrive, and
-   * hardly compacts level 1 meanwhile, which then grows without bound and is rewritten each time.
+   * hardly compacts level 1 meanwhile, which then grows without bound and is rewritten each time. Only `LOG` tells
+   * that the step has ended: a whole other compaction can run between its last table and its last look.
    */
   async compactRange(from: Uint8Array, to: Uint8Array): Promise<void> {
+    const events = join(this.#path, "LOG");
     const newestLog = async (): Promise<number> =>
       (await readdir(this.#path)).reduce((newest, name) => Math.max(newest, fileNumber(name, "log") ?? 0), 0);
-    const hasLeftLevelZero = async (oldLog: number): Promise<boolean> => {
-      if (from === ALL_KEYS.to) return (await newestLog()) > oldLog;
-      const [low, high] = [binaryString(from), binaryString(to)];
-      const { firstLog, tables } = await this.manifest();
-      return (
-        firstLog > oldLog &&
-        ![...tables.values()].some(({ level, first, last }) => level === 0 && first <= high && last >= low)
-      );
-    };
+    const mayWrite = async (oldLog: number, start: number): Promise<boolean> =>
+      (await newestLog()) > oldLog &&
+      (from === ALL_KEYS.to || LEFT_LEVEL_ZERO.test(await text(createReadStream(events, { start }))));
     let compacted: Promise<void> | undefined;
     const begin = async (): Promise<void> => {
-      const before = await newestLog();
+      const oldLog = await newestLog();
+      const start = (await stat(events).catch(nullIfMissing))?.size ?? 0;
       compacted = this.level.compactRange(from, to);
       const ended = compacted.then(() => true);
       // If the files cannot be read, the end of the compaction will do.
       while (!(await Promise.race([ended, sleep(LOG_POLL_MS, false)])))
-        if (await hasLeftLevelZero(before).catch(() => false)) return;
+        if (await mayWrite(oldLog, start).catch(() => false)) return;
     };
     await this.#exclusively(() => this.views.change(begin));
     await compacted;

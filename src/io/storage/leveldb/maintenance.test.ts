@@ -244,6 +244,9 @@ test.each(["cleared", "replaced"])(
 test("a compaction leaves level 0 while a snapshot arrives", async () => {
   await restart({ writeBufferBytes: 65_536 });
   await fill(1, 2000, 4000);
+  await fill(1, 2000, 4000);
+  // Level 1 then exceeds its 10 MiB, so LevelDB compacts it before it looks at level 0 for the last time.
+  await fill(1, 4000, 4000);
   const value = random.bytes(70_000);
   // As each piece of a snapshot does, this writes its progress below all records, and a record above them.
   const receive = (i: number): Promise<void> =>
