@@ -545,8 +545,11 @@ export class Running {
   checkpoint(groups: readonly GroupId[]): void {
     this.#compaction.onPressure(() => {
       if (this.context.isStopped()) return;
-      for (const group of groups) this.replicas.get(group)?.writeCheckpoint();
-      if (groups.includes(MARKS_GROUP)) this.#marks.writeCheckpoint();
+      // A full or hung log keeps asking, and each further copy would take memory, and later room on the disk.
+      const pending = this.persister.pendingCheckpoints();
+      const due = groups.filter((group) => !pending.has(group));
+      for (const group of due) this.replicas.get(group)?.writeCheckpoint();
+      if (due.includes(MARKS_GROUP)) this.#marks.writeCheckpoint();
       this.#loop.schedule();
     });
   }

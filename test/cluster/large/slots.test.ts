@@ -111,6 +111,11 @@ async function startOnVolumes(size: number): Promise<{ cluster: TestCluster; vol
   return { cluster, volumes };
 }
 
+function fillUpTo({ path }: Volume, freeBytes: number): void {
+  const { bavail, bsize } = statfsSync(path);
+  execFileSync("fallocate", ["-l", String(bavail * bsize - freeBytes), join(path, `filler-${freeBytes}`)]);
+}
+
 describe.skipIf(missing("loop devices with ext4", whyNoVolumes() !== null))("values in slots", () => {
   test(
     "outlast power cuts and kills, and a full disk gets their space back",
@@ -129,9 +134,12 @@ describe.skipIf(missing("loop devices with ext4", whyNoVolumes() !== null))("val
         await cluster.untilReady();
         expect(await model.wrongAt(node)).toEqual([]);
       }
+      // A young node makes its ballast only near its reserve. Without it, writes under way can take the last room.
+      fillUpTo(volume, 1024 * MIB);
+      const ballast = join(node.directory, "ballast");
+      await until(async () => statSync(ballast, { throwIfNoEntry: false })?.size === 64 * MIB, "the ballast");
       await model.writeDuring(node, async () => {
-        const { bavail, bsize } = statfsSync(volume.path);
-        execFileSync("fallocate", ["-l", String(bavail * bsize - 40 * MIB), join(volume.path, "filler")]);
+        fillUpTo(volume, 40 * MIB);
         await withClient(node, (redis) =>
           until(
             () =>
@@ -148,7 +156,10 @@ describe.skipIf(missing("loop devices with ext4", whyNoVolumes() !== null))("val
         for (const key of KEYS.slice(6)) await until(() => model.write(redis, key, 0), "a deletion");
       });
       await until(async () => slotBytes(node) < 4 * MIB, "the files to shrink");
-      await cluster.killAndRestart([node]);
+      await node.signal("SIGKILL");
+      node.start();
+      // Its disk is still full, so it does not call itself ready.
+      await until(async () => (await node.status())?.waiting === null, "the start");
       expect(await model.wrongAt(node)).toEqual([]);
     },
   );

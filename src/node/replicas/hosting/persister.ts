@@ -93,6 +93,12 @@ export class Persister {
     return this.#open.bytes + (this.#inFlight?.bytes ?? 0);
   }
 
+  /** The groups with a checkpoint that is not durable yet. */
+  pendingCheckpoints(): Set<GroupId> {
+    const records = this.#open.records.concat(this.#inFlight?.records ?? []);
+    return new Set(records.filter(({ checkpoint }) => checkpoint).map(({ group }) => group));
+  }
+
   /** `checkpoint`: the records describe the group completely, and supersede all its earlier records. */
   add(sink: PersistSink, id: WriteId, records: readonly Bytes[], checkpoint = false): void {
     let first = checkpoint;

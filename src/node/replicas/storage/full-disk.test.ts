@@ -242,6 +242,22 @@ test.each([false, true])(
   },
 );
 
+test("checkpoints do not pile up before a full log, so a little room ends the wait", () => {
+  const story = new Story({ nodes: 1, defaultShards: 1, disk: { capacity: 4000 * MIB } });
+  const { disk, node } = story.host("n1");
+  const waiting = (): number => node!.metrics().gauges["log_unsynced_bytes"]!;
+  for (let i = 0; i < 20; i++) story.do("n1", `set k${i} ${"x".repeat(30_000)}`);
+  disk.setCapacity(disk.used());
+  story.pass(10_000);
+  const before = waiting();
+  story.pass(60_000);
+  expect(before).toBeGreaterThan(30_000);
+  expect(waiting() - before).toBeLessThan(30_000);
+  disk.setCapacity(disk.used() + 4 * MIB);
+  story.pass(1000);
+  expect(story.do("n1", "del k0")).toBe(1);
+});
+
 test("given a node with a ballast, then the simulator's damage still hits the files that it reads", () => {
   const story = new Story({ ...SMALL, nodes: 1 });
   const host = story.host("n1");
