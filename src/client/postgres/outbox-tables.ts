@@ -91,6 +91,7 @@ CREATE INDEX IF NOT EXISTS ${names.bare("_ready")} ON ${this.rows} (queue_key, s
 CREATE INDEX IF NOT EXISTS ${names.bare("_held")} ON ${this.rows} (queue_key, held_in, seq) WHERE held_in IS NOT NULL;
 CREATE INDEX IF NOT EXISTS ${names.bare("_loose")} ON ${this.rows} (queue_key, job_group) WHERE error IS NOT NULL AND held_in IS NULL;
 DROP INDEX IF EXISTS ${names.qualified("_waiting")};`;
+    // ALTER TABLE takes the strongest lock, so it comes before the triggers: raising a lock could deadlock with a relay.
     this.ddl = `CREATE TABLE IF NOT EXISTS ${this.rows} (
   id uuid PRIMARY KEY DEFAULT gen_random_uuid(),
   queue text NOT NULL CONSTRAINT "queue has 1 to 1024 bytes" CHECK (octet_length(queue) BETWEEN 1 AND 1024),
@@ -113,11 +114,11 @@ CREATE TABLE IF NOT EXISTS ${this.batches} (
   batch uuid NOT NULL DEFAULT gen_random_uuid(),
   ids uuid[] NOT NULL DEFAULT '{}'
 );
+${this.holdsDdl}
 CREATE OR REPLACE FUNCTION ${names.qualified("_notify")}() RETURNS trigger LANGUAGE plpgsql
   AS $$ BEGIN PERFORM pg_notify('${CHANNEL}', NEW.queue_key); RETURN NULL; END $$;
 CREATE OR REPLACE TRIGGER notify AFTER INSERT OR UPDATE ON ${this.rows}
-  FOR EACH ROW WHEN (NEW.error IS NULL) EXECUTE FUNCTION ${names.qualified("_notify")}();
-${this.holdsDdl}`;
+  FOR EACH ROW WHEN (NEW.error IS NULL) EXECUTE FUNCTION ${names.qualified("_notify")}();`;
   }
 
   /**

@@ -297,6 +297,19 @@ describe.skipIf(lacksPostgres())("the outbox", () => {
     expect(enqueued).toEqual(order);
   });
 
+  test("the DDL does not deadlock with a transaction that reads the table and then writes it, as a relay does", async () => {
+    const { outbox, pool, jobs, session, column } = await given();
+    const sql = await session();
+    await sql.query("BEGIN; SELECT FROM kvorum_outbox");
+    const write = async (): Promise<void> => {
+      await expect.poll(() => column("SELECT mode FROM pg_locks WHERE NOT granted")).not.toEqual([]);
+      await outbox.enqueue(sql, jobs, 1);
+      await sql.query("COMMIT");
+    };
+    await Promise.all([pool.query(outbox.ddl), write()]);
+    expect(await column("SELECT data FROM kvorum_outbox")).toEqual([1]);
+  });
+
   test("tables of release 1.4 are completed, and the rows that it has refused hold their groups", async () => {
     const { outbox, pool, jobs, insert, work } = await picky();
     await pool.query(`DROP TABLE kvorum_outbox_released; DROP FUNCTION kvorum_outbox_release CASCADE;
