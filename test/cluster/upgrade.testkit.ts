@@ -37,21 +37,28 @@ async function send(node: TestNode, commands: readonly Words[]): Promise<unknown
 export class Load {
   readonly #acknowledged: Written[] = [];
   readonly #keyspaces: readonly string[];
+  readonly #nodes: readonly TestNode[];
+  /** Of each node's latest round. */
+  readonly #errors = new Map<TestNode, string>();
   readonly #done: Promise<void>;
   readonly #stopping = new AbortController();
 
   constructor(nodes: readonly TestNode[], keyspaces: readonly string[]) {
     this.#keyspaces = keyspaces;
-    this.#done = this.#run(nodes);
+    this.#nodes = nodes;
+    this.#done = this.#run();
   }
 
-  async #run(nodes: readonly TestNode[]): Promise<void> {
+  async #run(): Promise<void> {
     for (let round = 0; !this.#stopping.signal.aborted; round++) {
       const batch = this.#keyspaces.flatMap((keyspace) => writesTo(`${keyspace}:${round}`));
+      const node = this.#nodes[round % this.#nodes.length]!;
       const replies = await send(
-        nodes[round % nodes.length]!,
+        node,
         batch.map(([write]) => write),
       );
+      const errors = new Set(replies.filter((reply) => reply instanceof Error).map(String));
+      this.#errors.set(node, `round ${round}, ended ${new Date().toISOString()}: ${[...errors].join("; ")}`);
       this.#acknowledged.push(...batch.filter((_, i) => !(replies[i] instanceof Error)));
       await sleep(300);
     }
@@ -64,8 +71,19 @@ export class Load {
       await until(
         async () => this.#acknowledged.slice(from).filter(isIn).length >= 15,
         `writes to ${keyspace}`,
-      );
+      ).catch(async (cause: unknown) => {
+        throw new Error(`${String(cause)}\n${await this.#describe()}`, { cause });
+      });
     }
+  }
+
+  /** The nodes' logs are deleted with the cluster, so a failure has to carry its evidence. */
+  async #describe(): Promise<string> {
+    const parts = this.#nodes.map(async (node) => {
+      const replicas = JSON.stringify((await node.status())?.replicas);
+      return `${node.name}, ${this.#errors.get(node)}\n${replicas}\n${logOf(node).slice(-4000)}`;
+    });
+    return (await Promise.all(parts)).join("\n");
   }
 
   async expectAllAt(node: TestNode): Promise<void> {
