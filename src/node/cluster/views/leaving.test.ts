@@ -7,19 +7,19 @@ import type { CatalogCommand } from "../../catalog/command-types.ts";
 import { type Catalog, type CatalogGroup, EMPTY_CATALOG } from "../../catalog/state.ts";
 import { firstView } from "../../catalog/views.ts";
 import type { LeaseMessage } from "./leases.ts";
-import { ViewManager } from "./views.ts";
+import { ViewManager, type ViewsHost } from "./views.ts";
 
 const [LEADER, QUIET, OTHER] = [nodeId(1), nodeId(2), nodeId(3)];
 const MEMBERS = [QUIET, OTHER];
 
-/** The leader of the system group, which is a member of no view itself; changes are made when the test says so. */
-function leader() {
+/** The leader of the system group; changes are made when the test says so. */
+function leader(members = MEMBERS, givesWay: ViewsHost["givesWay"] = () => false) {
   const scheduler = new Scheduler();
   const clock = new SimulatedClock(scheduler);
   const group = {
     id: groupId(5),
-    replicas: MEMBERS,
-    view: firstView(MEMBERS, "all"),
+    replicas: members,
+    view: firstView(members, "all"),
   } as Partial<CatalogGroup>;
   const catalog: Catalog = { ...EMPTY_CATALOG, version: 1, groups: [group as CatalogGroup] };
   const told: [NodeId, LeaseMessage["type"]][] = [];
@@ -35,7 +35,7 @@ function leader() {
     failed: () => [],
     stalled: () => [],
     ownDelay: () => 0,
-    givesWay: () => false,
+    givesWay,
     isUp: () => true,
     send: (to, { type }) => void told.push([to, type]),
     change: (command, done) => void changes.push({ command, done }),
@@ -44,7 +44,7 @@ function leader() {
   views.follow(catalog);
   const renew = (node: NodeId, id: number): void =>
     views.onMessage(node, { type: "renew", id, failed: [], resigned: [], stops: false, idle: false });
-  return { scheduler, told, changes, renew };
+  return { scheduler, views, told, changes, renew };
 }
 
 test("a member being excluded gets no lease until the view without it is made", () => {
@@ -83,4 +83,19 @@ test("a member that asks for a lease while being excluded does not count as sile
   renew(OTHER, 100);
   scheduler.run(scheduler.now() + 75);
   expect(changes).toHaveLength(1);
+});
+
+test("a leader that has failed to leave itself out gets its lease back when no other member is left", () => {
+  const { scheduler, views, changes, renew } = leader([LEADER, OTHER], (node) => node === LEADER);
+  for (let id = 1; changes.length === 0; id++) {
+    renew(OTHER, id);
+    scheduler.run(scheduler.now() + 75);
+  }
+  expect(changes[0]!.command).toMatchObject({ views: [{ view: { members: [OTHER] } }] });
+  scheduler.run(scheduler.now() + 1000);
+  changes[0]!.done(false);
+  scheduler.run(scheduler.now() + 75);
+  for (const { done } of changes.slice(1)) done(true);
+  scheduler.run(scheduler.now() + 75);
+  expect(views.leaseUntil(groupId(5), -Infinity)).toBeGreaterThan(scheduler.now());
 });

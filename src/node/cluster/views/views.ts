@@ -471,6 +471,9 @@ export class ViewManager {
         "shards halt for want of replicas, or go on",
       );
       this.#propose({ type: "views-halted", views: halts }, given);
+    } else if (this.#leftOut.size + this.#demoted.size > 0) {
+      // Leases are withheld for a failed proposal that may still take effect. Any later change settles that.
+      this.#propose({ type: "views-next", views: [] }, given);
     }
   }
 
