@@ -1,6 +1,6 @@
 /** Transfers of leadership that meet another one, or a node that is slow. */
 import { expect, test } from "vitest";
-import type { GroupId } from "../../core/ids.ts";
+import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import type { AdminResult } from "../../api/admin.ts";
@@ -45,6 +45,25 @@ test("a transfer to an unresponsive node is abandoned within 2.5 s, and writes r
   expect(story.cluster.scheduler.now() - from).toBeLessThan(2500);
   expect(story.do(leader.name, "set a 2")).toBe("OK");
 });
+
+test.each(["primary", "chain", "active"] as const)(
+  "%s goes on when the node that was told to take over the system group has died",
+  (replication) => {
+    const story = new Story({ defaultShards: 1 });
+    story.createKeyspace({ name: "c", replication, shards: 1 });
+    story.pass(5000);
+    const leader = story.cluster.hosts.find(({ name }) =>
+      story.statusOf(name).replicas.some(({ group, role }) => group === SYSTEM_GROUP && role === "leader"),
+    )!;
+    const target = story.othersThan(leader)[0]!;
+    target.clock!.pause();
+    leader.node!.admin({ type: "transfer-leader", group: SYSTEM_GROUP, to: target.name }, () => undefined);
+    story.pass(300);
+    target.crash("process");
+    story.pass(3000);
+    expect(story.do(leader.name, "set c:a 1")).toBe("OK");
+  },
+);
 
 test.each(["the target", "a third node"])(
   "a transfer between regions survives view changes caused by a stall of %s",

@@ -19,12 +19,15 @@ import { quiesceAgain } from "./quiescence.ts";
 import { quorumValue } from "./quorum.ts";
 import type { RaftReplica } from "./replica.ts";
 import { broadcastHeartbeat, openRound, sendAppends, sendHeartbeat } from "./replication.ts";
-import { failForwardedReads, waitForAnswer } from "./roles.ts";
+import { becomeFollower, failForwardedReads, waitForAnswer } from "./roles.ts";
 
 /** Between far nodes, a read that waited for the round before its own would take up to two round trips. */
 const MAX_FAR_CONFIRMATIONS = 64;
 
 export function requestRead(r: RaftReplica, id: RequestId, lease: boolean | "needed"): void {
+  // After a failed transfer only a new term can have a lease, and a healthy leader would never end this one.
+  if (lease === "needed" && r.lead?.timeoutNowSent === true && r.lead.transfer === null)
+    becomeFollower(r, r.term, null);
   const { lead, forwarded } = r;
   if (lead !== null) {
     const validUntil = lease === "needed" || (lease && r.options.lease) ? leaseEnd(r, lead) : null;
